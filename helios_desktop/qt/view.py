@@ -33,6 +33,8 @@ class ViewContext(QObject):
 
     source_changed = Signal()
     """The window shows another cluster, or another time of a replay after a jump."""
+    leaving_cluster = Signal()
+    """The window is about to show another cluster. Selections and filters end, since they are about this one."""
     appearance_changed = Signal()
     """The theme or the time format has changed."""
     paused = Signal(bool)
@@ -66,9 +68,10 @@ class ViewContext(QObject):
 
     def show(self, source: ClusterSource | None) -> None:
         """Show another cluster, or none. This ends a pause."""
-        before, self._source, self._frozen = self._source, source, None
-        if source is None or before is None or source.config != before.config:
-            self._node = None
+        if self._source is not None and not _is_same_cluster(self._source, source):
+            self.open_node(None)
+            self.leaving_cluster.emit()
+        self._source, self._frozen = source, None
         self.source_changed.emit()
 
     def set_appearance(self, theme: Theme, times: TimeStyle) -> None:
@@ -170,3 +173,10 @@ class ViewContext(QObject):
         ):
             return False
         return health.since_ns is None or now_ns - health.since_ns >= _CALM_AFTER_NS
+
+
+def _is_same_cluster(one: ClusterSource, other: ClusterSource | None) -> bool:
+    """A live cluster and its replay have the same file, and so has a cluster after signing in again."""
+    return (
+        other is not None and one.history == other.history and (one.history is not None or one.config == other.config)
+    )

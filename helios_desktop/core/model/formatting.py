@@ -82,6 +82,8 @@ def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
     if of_bytes is None:
         return _scaled_text(size_bytes, _SIZE_UNITS)
     power = _power(max(size_bytes, of_bytes), _SIZE_UNITS)
+    if size_bytes < 1000**power / 100:
+        return f"{size_text(size_bytes)} of {size_text(of_bytes)}"
     return f"{amount_text(size_bytes / 1000**power)} of {amount_text(of_bytes / 1000**power, _SIZE_UNITS[power])}"
 
 

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.credentials import RefusedPasswords
 from helios_desktop.core.system.tasks import Tasks
@@ -43,6 +44,11 @@ class OpenCluster:
     def shown_config(self) -> ClusterConfig:
         """The configuration with the name and the label to show, which a gateway may have added."""
         return self.config if self.monitor is None else self.monitor.config
+
+    @property
+    def names(self) -> ShortNames:
+        """The short names of its members."""
+        return short_names(() if self.monitor is None else self.monitor.state.members)
 
 
 class Fleet:

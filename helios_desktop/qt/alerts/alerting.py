@@ -26,6 +26,11 @@ class ClusterAlert(Struct, frozen=True):
     is_seen: bool
 
     @property
+    def short_text(self) -> str:
+        """Its text, with short names."""
+        return self.opened.names.shorten(self.alert.text)
+
+    @property
     def is_open(self) -> bool:
         """Whether it is active, or not marked as seen yet."""
         return self.alert.until_ns is None or not self.is_seen

@@ -116,7 +116,7 @@ class _AlertDelegate(QStyledItemDelegate):
         self._model = model
 
     def sizeHint(self, _option: QStyleOptionViewItem, index: _Index) -> QSize:
-        text, theme = self._model.alerts[index.row()].alert.text, self._view.theme
+        text, theme = self._model.alerts[index.row()].short_text, self._view.theme
         height = draw_paragraph(None, _room_of(QRectF(0, 0, _WIDTH_PX, 0)), text, theme.text, max_lines=_MAX_LINES)
         return QSize(_WIDTH_PX // 2, round(height) + _LINE_PX + 2 * _ROW_PAD_PX)
 
@@ -133,7 +133,7 @@ class _AlertDelegate(QStyledItemDelegate):
             painter, LEVEL_SYMBOLS[level], QPointF(box.left() + _PAD_PX + ICON_PX / 2, first), theme.level_colour(level)
         )
         ink = theme.text if one.is_open else theme.text_secondary
-        height = draw_paragraph(painter, room, one.alert.text, ink, max_lines=_MAX_LINES)
+        height = draw_paragraph(painter, room, one.short_text, ink, max_lines=_MAX_LINES)
         draw_text_before(painter, QPointF(box.right() - _PAD_PX, first), duration, theme.text_secondary)
         second = QPointF(room.left(), room.top() + height + _LINE_PX / 2)
         draw_text(

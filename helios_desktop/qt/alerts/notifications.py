@@ -5,6 +5,7 @@ from contextlib import suppress
 from typing import Any, Final, Literal, Protocol
 
 from msgspec import Struct
+from msgspec.structs import replace
 from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.alerts import MAX_CHECK_INTERVAL_NS
@@ -171,7 +172,8 @@ class DesktopNotifications(QObject):
         self._shown[key] = shown
         now = self._settings.current
         style, cluster = TimeStyle(now.window.times), shown.opened.shown_config.name
-        self._tasks.start(self._show(key, notice_of(shown.alert, cluster, style, has_sound=now.alerts.sound)))
+        alert = replace(shown.alert, text=shown.short_text)
+        self._tasks.start(self._show(key, notice_of(alert, cluster, style, has_sound=now.alerts.sound)))
 
     def _withdraw(self, key: _Key) -> None:
         if self._shown.pop(key, None) is not None and self._service is not None:

@@ -131,7 +131,7 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
     if source is None:
         return Health.UNKNOWN, opened.message or "Connecting…"
     health = assess(source.state, source.now_ns())
-    return health.level, health.headline
+    return health.level, opened.names.shorten(health.headline)
 
 
 def short_names(names: list[str]) -> list[str]:
@@ -206,7 +206,16 @@ class ClusterMenu:
         menu.addSeparator()
         menu.addActions([commands[name] for name in ("cluster.connect", "cluster.demo", "recording.open")])
         menu.addSeparator()
-        menu.addActions(more)
+        listed = set(menu.actions())
+        for other in more:
+            submenu = other.menu()
+            if isinstance(submenu, QMenu) and listed.intersection(submenu.actions()):
+                # The saved clusters, which are its only submenu, are listed above as well.
+                rest = menu.addMenu(submenu.title())
+                rest.setToolTipsVisible(True)
+                rest.addActions([one for one in submenu.actions() if one not in listed and one.menu() is None])
+            else:
+                menu.addAction(other)
         return menu
 
     def close_shown(self) -> None:

@@ -15,6 +15,7 @@ from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.actions import plain_title
@@ -27,6 +28,8 @@ from helios_desktop.qt.wording.event_text import incident_symbol
 _MAX_LETTERS: Final = 100
 """The maximum length of a query. The rest is ignored."""
 _MAX_INCIDENTS: Final = 50
+_NODE_SYNONYMS: Final = "peers members uptime snapshots"
+"""What the details of a node show."""
 PALETTE: Final = "palette.open"
 """The id of the action that opens the palette."""
 
@@ -166,8 +169,10 @@ def node_entries(
         role, symbol = "" if member.role is Role.UNKNOWN else role_word(member.role), ROLE_SYMBOLS[member.role]
         if member.is_lost:
             role, symbol = member.reachability.value.capitalize(), "cross"
-        yield PaletteEntry(f"node.{name}", name, "Nodes", partial(go_to, name), role, symbol=symbol)
-        only = f"Only {name} in the timeline"
+        short = short_names(source.state.members).of(name)
+        words = _NODE_SYNONYMS if short == name else f"{name} {_NODE_SYNONYMS}"
+        yield PaletteEntry(f"node.{name}", short, "Nodes", partial(go_to, name), role, synonyms=words, symbol=symbol)
+        only = f"Only {short} in the timeline"
         yield PaletteEntry(f"node.only.{name}", only, "Filters", partial(show_only, name), symbol="search")
 
 

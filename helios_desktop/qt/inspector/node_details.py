@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.health import MemberHealth
 from helios_desktop.core.cluster.replication import LinkHealth, find_links
 from helios_desktop.core.cluster.rules.low_space import forecast_text
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
@@ -29,6 +30,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address import Address
@@ -47,7 +49,9 @@ from helios_desktop.qt.inspector.details_page import (
 )
 from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.connection_text import phase_text
+from helios_desktop.qt.wording.tile_text import TURNED_OFF
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
@@ -76,8 +80,9 @@ class NodeDetails(DetailsPage):
     def make_body(self) -> str:
         """Return the sections."""
         view, state, now_ns = self._view, self._view.state, self._view.now_ns
-        self.title = self.subject = view.node or ""
-        node = state.nodes.get(self.title)
+        self.subject = view.node or ""
+        self.title = view.names.of(self.subject)
+        node = state.nodes.get(self.subject)
         self.test.setVisible(self._address() is not None and not view.is_replay)
         self.json.setVisible(node is not None and self._status(state) is not None)
         if node is None:
@@ -91,15 +96,20 @@ class NodeDetails(DetailsPage):
             paragraph("", one.text) for one in view.health.findings if node.id in one.nodes and one.text not in sentence
         ]
         advice = [] if view.is_replay else node_steps(node.id, state, self.clock_text)
+        # Commands, addresses and raw messages keep the full names.
+        shorten = view.names.shorten
+        advice = [step._replace(what=shorten(step.what), why=shorten(step.why)) for step in advice]
+        names_px = max(measure_text(view.names.of(name)) for name in state.nodes) + 16
         return "".join(
             (
-                paragraph(sentence, last_seen),
-                *findings,
+                shorten(paragraph(sentence, last_seen) + "".join(findings)),
                 section("What to do", steps(advice)),
                 section("Connection test", lines([_test_line(result) for result in self._results], 120)),
-                section(f"Reports about {node.id}", lines(list(self._reports(node)), 80)),
-                self._comparison(node),
-                section("Connection from this machine", self._connection(node)),
+                shorten(
+                    section(f"Reports about {node.id}", lines(list(self._reports(node)), max(80, round(names_px))))
+                ),
+                shorten(self._comparison(node)),
+                shorten(section("Connection from this machine", self._connection(node))),
                 section("Addresses", self._addresses(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
                 section("JSON", self._raw_status()),
@@ -141,7 +151,7 @@ class NodeDetails(DetailsPage):
 
     def _status(self, state: ClusterState) -> str | None:
         """Return the text of the last status that the node's own gateway sent."""
-        own = observers_by_node(state.observers.values()).get(self.title)
+        own = observers_by_node(state.observers.values()).get(self.subject)
         return None if own is None or own.report.status is None else own.report.status.observation.text
 
     def _raw_status(self) -> str:
@@ -159,7 +169,7 @@ class NodeDetails(DetailsPage):
     def _address(self) -> Address | None:
         """Return the address of the node's own gateway."""
         source = self._view.source
-        own = observers_by_node(self._view.state.observers.values()).get(self.title)
+        own = observers_by_node(self._view.state.observers.values()).get(self.subject)
         if source is None or own is None:
             return None
         addresses = source.config.addresses
@@ -178,10 +188,12 @@ class NodeDetails(DetailsPage):
         found = [("Gateway", "" if gateway is None else str(gateway)), ("Raft", node.address)]
         if self._has_own_servers:
             found = [("Client URL", node.address), ("Member ID", node.member_id)]
+        if self.title != node.id:
+            found.insert(0, ("Name", node.id))
         return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)
 
     def _copy_addresses(self) -> None:
-        gateway, node = self._address(), self._view.state.nodes.get(self.title)
+        gateway, node = self._address(), self._view.state.nodes.get(self.subject)
         found = ("" if gateway is None else str(gateway), "" if node is None else node.address)
         QGuiApplication.clipboard().setText(plain_numbers("\n".join(filter(None, found))))
 
@@ -221,16 +233,20 @@ class NodeDetails(DetailsPage):
 
     def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
         members = self._view.health.members
+
+        def unless_off(topic: Topic, text: Callable[[NodeState], str]) -> Callable[[NodeState], str]:
+            return text if off_since_ns(self._view.state, topic) is None else lambda _node: TURNED_OFF
+
         return (
             ("Role", lambda node: role_word(members[node.id].role) if node.id in members else UNKNOWN),
             ("Term", lambda node: amount_text(node.term)),
             ("Commit index", lambda node: amount_text(node.commit_index)),
             ("Last applied", lambda node: amount_text(node.last_applied)),
             ("Entries behind", lambda node: amount_text(node.lag)),
-            ("Round trip, p50", lambda node: latency_text(_median(node))),
-            ("Round trip, p99", lambda node: latency_text(node.latency.p99_value_ms if node.latency else None)),
-            ("Uptime", lambda node: UNKNOWN if node.uptime_ns is None else age_text(node.uptime_ns)),
-            ("Snapshot at", self._snapshot),
+            ("Round trip, p50", unless_off(Topic.LATENCY, lambda node: latency_text(_median(node)))),
+            ("Round trip, p99", unless_off(Topic.LATENCY, _p99)),
+            ("Uptime", unless_off(Topic.UPTIME, _uptime)),
+            ("Snapshot at", unless_off(Topic.SNAPSHOT, self._snapshot)),
             *self._storage_values(),
         )
 
@@ -300,6 +316,14 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
     if leader := report.status.value.leader:
         return strong, f"It follows {leader}."
     return strong, "It knows no leader." if report.status.value.has_leader is False else ""
+
+
+def _uptime(node: NodeState) -> str:
+    return UNKNOWN if node.uptime_ns is None else age_text(node.uptime_ns)
+
+
+def _p99(node: NodeState) -> str:
+    return latency_text(node.latency.p99_value_ms if node.latency else None)
 
 
 def _median(node: NodeState) -> float | None:

@@ -17,7 +17,7 @@ class Measures(NamedTuple):
 
     axis, body, title, headline: font sizes
     header:    the area in the colour of the cluster's health, including the top bar
-    node:      a tile with two lines; node_line: one with a single line
+    node:      a tile in a single row of them
     gutter:    left of graphs, lanes and the list, for names, values and times
     names:     right of the graphs, for the names of their lines
     """
@@ -28,8 +28,7 @@ class Measures(NamedTuple):
     headline: int = 28
     top_bar: int = 40
     header: int = 124
-    node: int = 74
-    node_line: int = 50
+    node: int = 88
     lane: int = 24
     row: int = 26
     button: int = 30
@@ -40,8 +39,8 @@ class Measures(NamedTuple):
 
 
 _SMALL: Final = Measures()
-_LARGE: Final = _SMALL._replace(headline=44, header=157, node=86)
-_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 95, 58, 32, 30, 34, 168, 64, 520, 130)
+_LARGE: Final = _SMALL._replace(headline=44, header=157)
+_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 64, 520, 130)
 
 
 def measures_for(width: int) -> Measures:

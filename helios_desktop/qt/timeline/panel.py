@@ -89,7 +89,7 @@ class TimelinePanel(QWidget):
         )
 
     def show_source(self, selected: int | None = None) -> None:
-        """Show the events of another cluster. The filter stays."""
+        """Show the events of another cluster or replay."""
         source = self._view.source
         self.header.show_message("")
         self.incidents.show_source(source)

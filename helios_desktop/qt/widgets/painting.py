@@ -7,6 +7,7 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen, QPolygonF, QTextLayout
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.style_sheet import BODY, RADIUS, SMALL
 from helios_desktop.qt.style.theme import BADGES, Theme, text_colour_on, ui_font
@@ -49,6 +50,21 @@ def draw_text(
         painter.setPen(colour)
         painter.drawText(QRectF(at.x(), at.y() - px, _ANY_WIDTH, 2 * px), Qt.AlignmentFlag.AlignVCenter, shown)
     return at.x() + metrics.horizontalAdvance(shown)
+
+
+def measure_text(text: str, px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> float:
+    """Return the width that `draw_text` needs."""
+    return draw_text(None, QPointF(), text, QColor(), px, weight)
+
+
+def fitting_size(text: str, width: float, *sizes_px: int, weight: QFont.Weight = QFont.Weight.Normal) -> int:
+    """Return the first of these font sizes in which a text fits into `width`; the last one if it fits in none."""
+    return next((px for px in sizes_px if measure_text(text, px, weight) <= width), sizes_px[-1])
+
+
+def fit_name(names: ShortNames, name: str, px: int, width: float) -> str:
+    """Return the short name of a member, cut so that it fits into `width` in semibold."""
+    return names.fit(name, lambda text: measure_text(text, px, SEMIBOLD) <= width)
 
 
 def draw_text_before(painter: QPainter, at: QPointF, text: str, colour: QColor, px: int = BODY) -> float:

@@ -6,7 +6,9 @@ from functools import partial
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_data, needs_demo
+from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.wall import WallDisplay
 
@@ -63,6 +65,14 @@ def window_actions(
         "events.previous", "&Previous incident", back, MenuSection.EVENTS, "Shift+E", needs=needs_data, synonyms=words
     )
     yield Action(
+        "events.errors",
+        "Show e&rrors",
+        partial(_show_errors, panels),
+        MenuSection.EVENTS,
+        tip="List the errors that servers sent, and the connections that failed",
+        needs=needs_data,
+    )
+    yield Action(
         "window.full",
         "&Full screen",
         partial(_toggle_full_screen, window),
@@ -88,6 +98,12 @@ def window_actions(
 def _jump(panels: Panels, step: int) -> None:
     panels.timeline.jump_to_problem(step)
     panels.timeline.setFocus()  # so that Enter opens the event, and the arrow keys continue from there
+
+
+def _show_errors(panels: Panels) -> None:
+    types = frozenset({"error", "malformed", "connection_lost", "connection_rejected"})
+    panels.timeline.header.choose_tab(Tab.ALL)
+    panels.timeline.header.choose(EventFilter(types=types))
 
 
 def _toggle_why(panels: Panels) -> None:

@@ -24,7 +24,7 @@ from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.timeline.incidents import has_duration
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
-from helios_desktop.qt.widgets.labels import make_label
+from helios_desktop.qt.widgets.labels import make_label, show_tip
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
@@ -36,15 +36,18 @@ from helios_desktop.qt.widgets.painting import (
     draw_text,
     draw_text_before,
     enlarge,
+    fit_name,
+    fitting_size,
     is_production,
+    measure_text,
     round_axis_top,
     scale_of,
 )
 from helios_desktop.qt.window.header import Headline, headline_of
 from helios_desktop.qt.window.layout import scroll_area
-from helios_desktop.qt.window.node_tiles import Tile, tiles_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
+from helios_desktop.qt.wording.tile_text import Tile, tiles_of
 
 if TYPE_CHECKING:
     import numpy as np
@@ -206,7 +209,8 @@ class IncidentButton(RowButton):
         super().__init__(_INCIDENT_PX)
         self._view = view
         self._listed = listed
-        self.setText(listed.incident.sentence)
+        self.setText(listed.opened.names.shorten(listed.incident.sentence))
+        show_tip(self, listed.incident.sentence)
         self.setAccessibleName(f"{listed.opened.shown_config.name}: {self.text()}")
         self.setParent(parent)
 
@@ -260,6 +264,7 @@ class ClusterCard(QAbstractButton):
             self.summary = summary
             self.setText(summary.name)
             self.setAccessibleName(summary.text)
+            show_tip(self, "\n".join(tile.node for tile in summary.nodes))
         self.update()
 
     def paintEvent(self, _event: QPaintEvent) -> None:
@@ -274,12 +279,14 @@ class ClusterCard(QAbstractButton):
         ink = theme.text if is_plain else band.text
         end = draw_text(painter, QPointF(left, 25), summary.name, ink, 13, SEMIBOLD)
         fill = (theme.mark if is_plain else band.button) if is_production(summary.environment) else None
-        draw_label(painter, QPointF(end + 8, 25), summary.environment, ink, fill)
+        end = draw_label(painter, QPointF(end + 8, 25), summary.environment, ink, fill) + 12
+        draw_text(painter, QPointF(end, 25), self._opened.names.label, band.quiet, width=right - end)
         headline = summary.headline
-        end = draw_text(painter, QPointF(left, 66), headline.text, band.strong, 28, MEDIUM, right - left)
+        px = fitting_size(headline.text, right - left, 28, 22, 17, weight=MEDIUM)
+        end = draw_text(painter, QPointF(left, 66), headline.text, band.strong, px, MEDIUM, right - left)
         end += 12
         if end < right - 60:
-            draw_text(painter, QPointF(end, 66), headline.duration, band.quiet, 28, width=right - end)
+            draw_text(painter, QPointF(end, 66), headline.duration, band.quiet, px, width=right - end)
         room = QRectF(left, 87, right - left, 48)
         draw_paragraph(painter, room, headline.sentence, band.text, 17, max_lines=2)
         y = self._draw_nodes(painter, left, right)
@@ -292,14 +299,15 @@ class ClusterCard(QAbstractButton):
         band, y = theme.band(summary.level), float(_NODES_AT)
         ink = theme.text if summary.level is Health.HEALTHY else band.text
         is_critical = summary.level is Health.CRITICAL
+        names = self._opened.names
         for tile in summary.nodes[:_MAX_NODES]:
             colour = band.strong if is_critical else theme.role_colour(tile.role)
             draw_symbol(painter, tile.symbol, QPointF(left + 8, y), colour)
-            end = draw_text(painter, QPointF(left + 24, y), tile.node, ink, weight=SEMIBOLD, width=110)
-            detail = tile.detail.split("  ·  ")[-1]
-            before = draw_text_before(painter, QPointF(right, y), detail, band.quiet)
-            end = max(end + 12, left + 96)
-            draw_text(painter, QPointF(end, y), tile.state, band.quiet, width=before - end - 8)
+            name = fit_name(names, tile.node, 13, (right - left) / 2)
+            end = draw_text(painter, QPointF(left + 24, y), name, ink, weight=SEMIBOLD)
+            end = draw_text(painter, QPointF(max(end + 12, left + 96), y), tile.state, band.quiet)
+            if end + 8 + measure_text(tile.brief) <= right:
+                draw_text_before(painter, QPointF(right, y), tile.brief, band.quiet)
             y += _NODE_PX
         hidden = len(summary.nodes) - _MAX_NODES
         if hidden > 0:

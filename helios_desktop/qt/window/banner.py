@@ -156,13 +156,14 @@ class Banner(QWidget):
             guessed = guess_gateways(source.config.addresses[0], only.node, view.state)
             self.addresses.setText(", ".join(str(address) for address in guessed))
         cause = f"You see only {only.node}."
-        step = f"Add the gateways of {names_text(others)}:"
+        step = view.names.shorten(f"Add the gateways of {names_text(others)}:")
         self._show(Health.UNKNOWN, cause, step, self.add, self.dismiss)
         return True
 
     def _show(self, level: Health, cause: str, step: str, *offered: FlatButton) -> None:
         theme = self._view.theme
         self._level, self._shown, self._details = level, (cause, step), f"{cause}\n{step}".strip()
+        cause = self._view.names.shorten(cause)
         strong = f'<span style="color:{theme.text.name()};font-weight:500">{html.escape(cause)}</span>'
         text = f'{strong} <span style="color:{theme.text_secondary.name()}">{html.escape(step)}</span>'
         if text != self.label.text():

@@ -208,6 +208,8 @@ class Header(QWidget):
             else:
                 self.badge.show_text(environment, None, band.quiet)
         self.subscriptions.refresh()
+        # The edge of a filled button is in line with the text of the others.
+        self._bar.setContentsMargins(0, 0, PADDING * (is_wide and not self.subscriptions.isHidden()), 0)
         self.search.show_parts("Search" if is_wide else "", "search", "Ctrl K" if is_wide else "")
 
     def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:

@@ -1,55 +1,45 @@
 """The nodes of the cluster: those with a problem first, in a filled box; the others are only text."""
 
-from typing import Final, NamedTuple
+from itertools import accumulate
+from typing import Final
 
-from PySide6.QtCore import QPointF, QRectF, Qt
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QResizeEvent
+from PySide6.QtCore import QPointF, QRectF, Qt, Signal
+from PySide6.QtGui import QColor, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QWidget
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.formatting import TimeStyle, age_text, count_text, latency_text, time_text
-from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
-from helios_desktop.qt.style.theme import role_word, ui_font
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.qt.style.icons import draw_symbol
+from helios_desktop.qt.style.measures import MARGIN, OUTDENT, Measures, measures_for
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
-from helios_desktop.qt.widgets.painting import draw_background, draw_focus
+from helios_desktop.qt.widgets.painting import (
+    MEDIUM,
+    SEMIBOLD,
+    draw_background,
+    draw_focus,
+    draw_paragraph,
+    draw_text,
+    fit_name,
+    fitting_size,
+    measure_text,
+)
+from helios_desktop.qt.wording.tile_text import SEPARATOR, TURNED_OFF, Tile, tiles_of
 
 _GAP: Final = 8
-_MIN_WIDTH_PX: Final = 150
-_MAX_TWO_LINE_TILES: Final = 4
-"""With more nodes than this, tiles have no second line."""
-_DAY_NS: Final = 86_400 * NS
-
-
-class Tile(NamedTuple):
-    """The contents of a node's tile.
-
-    state:    its role, or what is wrong with it; detail: the most important values
-    has_problem: it takes part in the cluster, but needs attention
-    is_past:  all reports are stale, and the role is the last one reported
-    """
-
-    node: str
-    symbol: str
-    state: str
-    detail: str
-    is_lost: bool = False
-    is_past: bool = False
-    role: Role = Role.UNKNOWN
-    has_problem: bool = False
-
-    @property
-    def text(self) -> str:
-        """The whole tile in one line."""
-        return ", ".join(part for part in (f"{self.node}: {self.state}", self.detail) if part)
+_LEFT: Final = OUTDENT + MARGIN
+_WITH_VALUES_PX: Final = 256
+_ONE_LINE_PX: Final = 200
+"""The minimum widths of a tile, at the smallest font size."""
+_MAX_ROWS: Final = 2
+"""With more rows than this, tiles have one line, and their values are in the tooltip."""
+_COLUMNS_PX: Final = (56, 56, 96, 96)
+"""The widths of the columns of values if there is room, so that they do not move when a value changes."""
 
 
 class NodeTiles(QWidget):
     """A row of nodes. A click opens one, another click on it closes it."""
+
+    height_changed = Signal()
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -85,26 +75,53 @@ class NodeTiles(QWidget):
     def _place(self) -> None:
         measures, count = measures_for(self.window().width()), max(1, len(self.tiles))
         room = self.width() - 2 * (MARGIN - OUTDENT) + _GAP
-        columns = max(1, min(count, room // (_MIN_WIDTH_PX + _GAP)))
-        rows = -(-count // columns)
-        columns = -(-count // rows)
-        height = measures.node if count <= _MAX_TWO_LINE_TILES else measures.node_line
+
+        def rows_for(width_px: int) -> int:
+            return -(-count // max(1, int(room / (width_px * _scale(measures) + _GAP))))
+
+        rows = rows_for(_WITH_VALUES_PX)
+        height = measures.node if rows == 1 else round(measures.node * 0.75)
+        if rows > _MAX_ROWS:
+            rows, height = rows_for(_ONE_LINE_PX), measures.button
+        columns, step = -(-count // rows), height + _GAP // 2
         for number, tile in enumerate(self.tiles.values()):
             row, column = divmod(number, columns)
             left = MARGIN - OUTDENT + column * room // columns
             right = MARGIN - OUTDENT + (column + 1) * room // columns - _GAP
-            tile.setGeometry(left, row * (height + _GAP), right - left, height)
+            tile.setGeometry(left, row * step, right - left, height)
             tile.show()
-        self.setFixedHeight(rows * (height + _GAP) - _GAP)
+        if (total := (rows - 1) * step + height) != self.maximumHeight():
+            self.setFixedHeight(total)
+            self.height_changed.emit()
+
+
+class _TurnedOffLink(QAbstractButton):
+    """Stands in place of a value, and opens the subscriptions."""
+
+    def __init__(self, parent: QWidget, view: ViewContext) -> None:
+        super().__init__(parent)
+        self._view = view
+        self.setText(TURNED_OFF)
+        self.setToolTip("Open the subscriptions")
+        self.clicked.connect(view.subscriptions_requested)
+
+    def paintEvent(self, _event: QPaintEvent) -> None:
+        """Draw the words, underlined if they can be clicked."""
+        painter, theme, px = QPainter(self), self._view.theme, measures_for(self.window().width()).body
+        end = draw_text(painter, QPointF(_GAP / 2, self.height() / 2), TURNED_OFF, theme.text_secondary, px)
+        if self.isEnabled():
+            painter.fillRect(QRectF(_GAP / 2, self.height() - 3, end - _GAP / 2, 1), theme.text_tertiary)
+        draw_focus(painter, self, theme, 4)
 
 
 class NodeTile(QAbstractButton):
-    """A button that shows `tile`."""
+    """A button that shows `tile`. `links` are in place of the values that are turned off, by their label."""
 
     def __init__(self, parent: NodeTiles, view: ViewContext) -> None:
         super().__init__(parent)
         self._view = view
-        self.tile = Tile("", "question", "", "")
+        self.tile = Tile("", "question", "")
+        self.links: dict[str, QAbstractButton] = {}
         self._drawn: tuple[object, ...] = ()
         self.setCursor(Qt.CursorShape.PointingHandCursor)
         self.setAttribute(Qt.WidgetAttribute.WA_Hover)
@@ -113,131 +130,133 @@ class NodeTile(QAbstractButton):
     def show_tile(self, tile: Tile) -> None:
         """Show this tile. It is repainted only if something has changed."""
         view = self._view
-        drawn = (tile, view.theme.name, view.health.level, view.node == tile.node)
+        drawn = (tile, view.theme.name, view.health.level, view.node == tile.node, view.names, view.is_replay)
         if drawn != self._drawn:
             self.tile, self._drawn = tile, drawn
             self.setAccessibleName(tile.text)
             self.setToolTip(plain_tip(tile.text))
+            self._place_links()
             self.update()
 
     def _open(self) -> None:
         self._view.open_node(None if self._view.node == self.tile.node else self.tile.node)
 
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Move the links with their columns."""
+        super().resizeEvent(event)
+        self._place_links()
+
+    @property
+    def _measures(self) -> Measures:
+        return measures_for(self.window().width())
+
+    @property
+    def _lines(self) -> tuple[float, ...]:
+        """The middles of the lines for name, labels and values; only the first if there is no room for more."""
+        measures, middle = self._measures, self.height() / 2
+        if self.height() <= measures.button:
+            return (middle,)
+        offsets = (-22, 5, 22) if self.height() >= measures.node else (-18, 4, 19)
+        return tuple(middle + offset * _scale(measures) for offset in offsets)
+
+    @property
+    def _columns(self) -> list[float]:
+        """The left edge of each value."""
+        measures, room = self._measures, self.width() - _LEFT
+        needed = [
+            max(measure_text(one.label, measures.axis), measure_text(one.text, measures.body, MEDIUM))
+            for one in self.tile.values
+        ]
+        widths = [max(px + 24, least * _scale(measures)) for px, least in zip(needed, _COLUMNS_PX, strict=False)]
+        if sum(widths) > room:
+            gap = min(24, max(_GAP, (room - sum(needed)) / len(needed)))
+            widths = [px + gap for px in needed]
+        return list(accumulate(widths, initial=float(_LEFT)))[:-1]
+
+    def _place_links(self) -> None:
+        lines, px = self._lines, self._measures.body
+        values = zip(self.tile.values, self._columns, strict=True)
+        lefts = {value.label: left for value, left in values if value.text == TURNED_OFF and len(lines) > 1}
+        for label in lefts.keys() - self.links.keys():
+            self.links[label] = _TurnedOffLink(self, self._view)
+            self.links[label].setAccessibleName(f"{label} of {self.tile.node}: turned off")
+        for label, link in self.links.items():
+            if label in lefts:
+                width = round(measure_text(TURNED_OFF, px)) + _GAP
+                link.setGeometry(round(lefts[label] - _GAP / 2), round(lines[-1] - px / 2 - 4), width, px + 8)
+            link.setEnabled(not self._view.is_replay)
+            link.setVisible(label in lefts)
+
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the box if the node has a problem, its symbol, its name and its state."""
+        """Draw the box if the node has a problem, its symbol, name and state, and its values or the cause."""
         painter = QPainter(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        view, tile, measures = self._view, self.tile, measures_for(self.window().width())
+        view, tile, lines = self._view, self.tile, self._lines
         theme, is_critical = view.theme, view.health.level is Health.CRITICAL
-        name, state, detail = theme.text, theme.text_secondary, theme.text_secondary
+        name, state, cause = theme.text, theme.text_secondary, theme.text_secondary
         symbol_colour = theme.role_colour(tile.role)
         background: QColor | None = None
         if tile.is_lost:
             background = theme.critical_fill_quiet if is_critical else theme.critical_fill
             name = symbol_colour = theme.on_critical
-            state = detail = theme.on_critical_secondary
+            state = cause = theme.on_critical_secondary
         elif tile.has_problem:
-            background, state, detail = theme.warning_band, theme.warning_band_secondary, theme.text
+            background, state, cause = theme.warning_band, theme.warning_band_secondary, theme.text
         elif tile.is_past:
-            name = state = detail = symbol_colour = theme.text_tertiary
+            name = state = cause = symbol_colour = theme.text_tertiary
         elif self.underMouse():
             background = theme.surface
         if background is not None:
             draw_background(painter, QRectF(self.rect()), background, 8)
-        has_detail = self.height() >= measures.node
-        middle = self.height() * (25 / 74 if has_detail else 0.5)
-        draw_symbol(painter, tile.symbol, QPointF(OUTDENT + 8, middle), symbol_colour)
-        left, right = float(OUTDENT + MARGIN), self.width() - 8.0
-        bold = ui_font(measures.title, QFont.Weight.DemiBold)
-        painter.setFont(bold)
-        painter.setPen(name)
-        metrics = QFontMetricsF(bold)
-        shown = metrics.elidedText(tile.node, Qt.TextElideMode.ElideMiddle, right - left)
-        line = QRectF(left, middle - measures.title, right - left, 2 * measures.title)
-        painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, shown)
-        line.setLeft(left + metrics.horizontalAdvance(shown) + 8)
-        painter.setFont(ui_font(measures.title))
-        painter.setPen(state)
-        has_room = QFontMetricsF(painter.font()).horizontalAdvance(tile.state) <= line.width()
-        if has_room:
-            painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, tile.state)
-        if has_detail:
-            font = ui_font(measures.body)
-            painter.setFont(font)
-            painter.setPen(detail)
-            line = QRectF(left, self.height() * 51 / 74 - measures.body, right - left, 2 * measures.body)
-            words = tile.detail if has_room else _joined(tile.state, tile.detail)
-            text = QFontMetricsF(font).elidedText(words, Qt.TextElideMode.ElideRight, line.width())
-            painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, text)
+        draw_symbol(painter, tile.symbol, QPointF(OUTDENT + 8, lines[0]), symbol_colour)
+        words = [self._draw_title(painter, name, state), tile.cause]
+        if len(lines) > 1 and tile.values:
+            self._draw_values(painter)
+        elif len(lines) > 1:
+            self._draw_cause(painter, SEPARATOR.join(filter(None, words)), cause)
         if view.node == tile.node:
             painter.fillRect(QRectF(OUTDENT, self.height() - 3, self.width() - 2 * OUTDENT, 3), name)
         draw_focus(painter, self, theme, 8)
 
-
-_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
-
-
-def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
-    """Return a tile per member: first those with a problem, then the leader, then the others."""
-    members = [health.members.get(name) or MemberHealth(name) for name in state.nodes]
-    members.sort(key=lambda one: (_ORDER.index(_last_role(one, state)), one.id))
-    tiles = [_with_finding(_tile(one, state, health, now_ns, times), one, health) for one in members]
-    return sorted(tiles, key=lambda tile: (not tile.is_lost, tile.node if tile.is_lost else "", not tile.has_problem))
-
-
-def _last_role(member: MemberHealth, state: ClusterState) -> Role:
-    """Return the current role, or the last one that was known if nothing is known about the member now."""
-    if member.role is not Role.UNKNOWN or member.reachability is not Reachability.UNKNOWN:
-        return member.role
-    roles = (span.role for span in reversed(state.role_spans.get(member.id, ())))
-    return next((role for role in roles if role is not Role.UNKNOWN), None) or Role.UNKNOWN
-
-
-def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Tile:
-    """Return the tile with what is wrong with a member that is not lost, in place of its values."""
-    if member.is_lost or not member.label:
-        return tile
-    found = next((one for one in health.findings if member.id in one.nodes and one.label == member.label), None)
-    has_problem = found is None or found.level is not Health.HEALTHY
-    return tile._replace(detail=_joined(member.label, found.detail if found else ""), has_problem=has_problem)
-
-
-def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Tile:
-    node, role = state.nodes[member.id], _last_role(member, state)
-    if member.is_lost:
-        word = member.reachability.value.capitalize()
-        cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
-        since = f"{cause} {_since_text(member.since_ns, now_ns, times)}".strip()
-        behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""
-        return Tile(node.id, "cross", word, _joined(since, behind), is_lost=True)
-    if member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN:
-        ago = "" if node.reported_ns is None else f"{age_text(now_ns - node.reported_ns)} ago"
-        was = "Unknown" if role is Role.UNKNOWN else f"was {role.value}"
-        symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Tile(node.id, symbol, was, _joined(_term(node.term), ago), is_past=True, role=role)
-    if role is Role.LEADER:
-        detail = _joined(_term(health.term), _since_text(health.leader_since_ns, now_ns, times))
-    elif role is Role.CANDIDATE:
-        detail = _term(node.term)
-    else:
-        lag = "" if node.lag is None else f"lag {count_text(node.lag)}"
-        latency = None if node.latency is None else node.latency.p50_value_ms or node.latency.avg_value_ms
-        delay = "" if latency is None else latency_text(latency)
-        detail = _joined(lag, delay) or ("" if node.is_stale else _term(node.term))
-    return Tile(node.id, ROLE_SYMBOLS[role], role_word(role), detail, role=role)
-
-
-def _joined(*parts: str) -> str:
-    return "  ·  ".join(part for part in parts if part)
-
-
-def _term(term: int | None) -> str:
-    return "" if term is None else f"term {count_text(term)}"
-
-
-def _since_text(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
-    if at_ns is None:
+    def _draw_title(self, painter: QPainter, name_colour: QColor, state_colour: QColor) -> str:
+        """Draw name, state and note, as far as they fit. Return the state if it does not, otherwise ""."""
+        tile, measures, middle = self.tile, self._measures, self._lines[0]
+        names, right = self._view.names, self.width() - _GAP
+        px = measures.title if len(self._lines) > 1 else measures.body
+        # A cause has the second line, where the state can go too. Otherwise it needs room beside the name.
+        kept = 0 if tile.cause and len(self._lines) > 1 else measure_text(tile.state, measures.body) + _GAP
+        name = fit_name(names, tile.node, px, right - _LEFT - kept)
+        end = draw_text(painter, QPointF(_LEFT, middle), name, name_colour, px, SEMIBOLD) + _GAP
+        size = fitting_size(tile.state, right - end, px, measures.body)
+        if end + measure_text(tile.state, size) > right + 1:
+            return tile.state
+        end = draw_text(painter, QPointF(end, middle + (size < px)), tile.state, state_colour, size) + _GAP
+        size = fitting_size(tile.note, right - end, measures.body, measures.axis)
+        if not tile.cause and end + measure_text(tile.note, size) <= right:
+            draw_text(painter, QPointF(end, middle + (size < px)), tile.note, self._view.theme.text_tertiary, size)
         return ""
-    if now_ns - at_ns >= _DAY_NS or times is TimeStyle.RELATIVE:
-        return f"for {age_text(now_ns - at_ns)}"
-    return f"since {time_text(at_ns, times)}"
+
+    def _draw_cause(self, painter: QPainter, text: str, colour: QColor) -> None:
+        """Draw it in one line, or in two if it is too long."""
+        px, room, (_title, first, second) = self._measures.body, self.width() - _LEFT - _GAP, self._lines
+        head, _separator, rest = text.partition(SEPARATOR)
+        if measure_text(text, px) <= room:
+            draw_text(painter, QPointF(_LEFT, (first + second) / 2), text, colour, px)
+        elif rest and measure_text(head, px) <= room:
+            draw_text(painter, QPointF(_LEFT, first), head, colour, px)
+            draw_text(painter, QPointF(_LEFT, second), rest, colour, px, width=room)
+        else:
+            draw_paragraph(painter, QRectF(_LEFT, first - 0.8 * px, room, 0), text, colour, px, max_lines=2)
+
+    def _draw_values(self, painter: QPainter) -> None:
+        theme, measures, (_title, labels, values) = self._view.theme, self._measures, self._lines
+        for value, left in zip(self.tile.values, self._columns, strict=True):
+            room = self.width() - left
+            draw_text(painter, QPointF(left, labels), value.label, theme.text_tertiary, measures.axis, width=room)
+            if value.text != TURNED_OFF:
+                ink = theme.text_tertiary if value.is_old else theme.text
+                draw_text(painter, QPointF(left, values), value.text, ink, measures.body, MEDIUM, room)
+
+
+def _scale(measures: Measures) -> float:
+    return measures.body / Measures().body

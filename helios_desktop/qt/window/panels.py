@@ -8,6 +8,7 @@ from PySide6.QtWidgets import QBoxLayout, QGridLayout, QHBoxLayout, QVBoxLayout,
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.graphs.actions import GraphActions
@@ -236,6 +237,11 @@ class Panels(QWidget):
         elif self.side.is_open("node"):
             self.side.hide()
 
+    def _clear_selection(self) -> None:
+        self.timeline.header.choose(EventFilter())
+        if self.side.is_open("inspector"):
+            self.side.close_page()
+
     def _side_closed(self, key: str) -> None:
         self.header.refresh()
         if key == "node":
@@ -281,6 +287,8 @@ class Panels(QWidget):
         self.side.installEventFilter(self)
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
         view.incident_changed.connect(self._show_incident)
+        view.leaving_cluster.connect(self._clear_selection)
+        self.nodes.height_changed.connect(self._share_height)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
         self.header.why_requested.connect(self.show_why)

@@ -197,6 +197,7 @@ class SubscriptionsButton(FlatButton):
         self._view = view
         self._popover: SubscriptionsPopover | None = None
         self.set_font_size(BODY, MEDIUM)
+        self.setFixedHeight(26)
         self.clicked.connect(self.open)
         view.subscriptions_requested.connect(self.open)
 

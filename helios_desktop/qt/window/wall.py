@@ -31,13 +31,15 @@ from helios_desktop.qt.widgets.painting import (
     draw_label,
     draw_text,
     draw_text_before,
+    fit_name,
+    fitting_size,
     is_production,
     round_axis_top,
 )
 from helios_desktop.qt.window.all_clusters import COMMITS, SPAN_S, current_commits, graph_start
 from helios_desktop.qt.window.header import Headline, headline_of
-from helios_desktop.qt.window.node_tiles import tiles_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers, connection_summary
+from helios_desktop.qt.wording.tile_text import tiles_of
 
 _DESIGN: Final = (1_920, 1_080)
 """All sizes are for a screen of this size, and grow and shrink with it."""
@@ -143,7 +145,8 @@ class WallDisplay(QWidget):
         end = draw_text(painter, QPointF(_MARGIN, 54), source.config.name, band.text, _TEXT, SEMIBOLD)
         word = "REPLAY" if view.is_replay else environment_of(source)
         fill = band.button if is_production(word) else None
-        draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)
+        end = draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)
+        draw_text(painter, QPointF(end + 24, 54), view.names.label, band.quiet, _TEXT, width=width / 3)
         times = clock_style(view.times)
         clock = f"{minute_text(view.now_ns, times)} {zone_label(times, view.now_ns)}"
         before = draw_text_before(painter, QPointF(width - _MARGIN, 54), clock, band.quiet, _TEXT)
@@ -160,19 +163,24 @@ class WallDisplay(QWidget):
             draw_symbol(painter, LEVEL_SYMBOLS[level], QPointF(left + 42, 160), band.strong, 80)
             left += 116
         room = width - _MARGIN - left
-        end = draw_text(painter, QPointF(left, 160), headline.text, band.strong, _HEADLINE, MEDIUM, room) + 40
+        px = fitting_size(headline.text, room, _HEADLINE, 72, 56, weight=MEDIUM)
+        end = draw_text(painter, QPointF(left, 160), headline.text, band.strong, px, MEDIUM, room) + 40
         sentence = headline.sentence
         if end < width - 420:
-            draw_text(painter, QPointF(end, 160), headline.duration, band.quiet, _HEADLINE, width=width - _MARGIN - end)
+            draw_text(painter, QPointF(end, 160), headline.duration, band.quiet, px, width=width - _MARGIN - end)
         elif headline.duration:
             sentence = f"{headline.duration}. {sentence}"
-        draw_text(painter, QPointF(_MARGIN, 254), sentence, band.text, _NAME, width=width - 2 * _MARGIN)
+        room = width - 2 * _MARGIN
+        px = fitting_size(sentence, room, _NAME, 36, _TEXT)
+        draw_text(painter, QPointF(_MARGIN, 254), sentence, band.text, px, width=room)
 
     def _draw_nodes(self, painter: QPainter, width: float) -> None:
         view, theme = self._view, self._view.theme
         tiles = tiles_of(view.state, view.health, view.now_ns, clock_style(view.times))[:_MAX_NODES]
         column = (width - 2 * (_MARGIN - 32) + 16) / max(3, len(tiles))
-        is_narrow = column < 480
+        is_narrow, room = column < 480, column - 128
+        longest = max((view.names.of(tile.node) for tile in tiles), key=len, default="")
+        px = fitting_size(longest, room, _NAME, 36, _TEXT, weight=SEMIBOLD)
         for number, tile in enumerate(tiles):
             left = _MARGIN - 32 + number * column
             name, quiet, symbol = theme.text, theme.text_secondary, theme.role_colour(tile.role)
@@ -184,10 +192,8 @@ class WallDisplay(QWidget):
             elif tile.is_past:
                 name = quiet = symbol = theme.text_tertiary
             draw_symbol(painter, tile.symbol, QPointF(left + 54, 428), symbol, 40)
-            room = column - 128
-            draw_text(painter, QPointF(left + 96, 428), tile.node, name, _NAME, SEMIBOLD, room)
-            detail = tile.detail.split("  ·  ")[-1]
-            text = tile.state if is_narrow or not detail else f"{tile.state}, {detail}"
+            draw_text(painter, QPointF(left + 96, 428), fit_name(view.names, tile.node, px, room), name, px, SEMIBOLD)
+            text = tile.state if is_narrow or not tile.brief else f"{tile.state}, {tile.brief}"
             draw_text(painter, QPointF(left + 96, 482), text, quiet, _TEXT, width=room)
 
     def _draw_graph(self, painter: QPainter, room: QRectF) -> None:

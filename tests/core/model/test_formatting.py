@@ -75,6 +75,7 @@ def near(*borders: float) -> st.SearchStrategy[float]:
         (signed_text(latency_text, -0.82), "-820 µs"),
         (size_text(999_600), "1 MB"),
         (size_text(1_700_000_000, 2**31), "1.7 of 2.15 GB"),
+        (size_text(61_400, 2**31), "61.4 kB of 2.15 GB"),
         (count_text(-12_345), "-12 345"),
         (short_count_text(12_345_678_901), "12.3 G"),
         (share_text(82.4), "82 %"),

@@ -118,10 +118,15 @@ async def test_production_label_is_filled_on_card_and_wall_display(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch, environment: str, is_filled: bool
 ) -> None:
     filled: list[bool] = []
+
+    def draw_label(*arguments: object) -> float:
+        filled.append(arguments[4] is not None)
+        return 0.0
+
     for module in ("all_clusters", "wall"):
         path = f"helios_desktop.qt.window.{module}"
         monkeypatch.setattr(f"{path}.environment_of", lambda _source: environment)
-        monkeypatch.setattr(f"{path}.draw_label", lambda *arguments: filled.append(arguments[4] is not None))
+        monkeypatch.setattr(f"{path}.draw_label", draw_label)
     window.all_clusters.refresh()
     window.all_clusters.cards[host.opened[0]].grab()
     window.wall.grab()

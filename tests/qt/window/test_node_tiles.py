@@ -6,6 +6,7 @@ from PySide6.QtTest import QTest
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
@@ -38,7 +39,7 @@ def test_leader_comes_first_and_has_no_time_if_its_election_was_not_seen(
     assert list(nodes.tiles) == ["node1", "node2", "node3"]
     leader = nodes.tiles["node1"].tile
     assert (leader.state, leader.is_lost) == ("Leader", False)
-    assert leader.detail == "term 4"
+    assert leader.text == "node1: Leader, Term 4, Lag 0, Uptime —, Last snapshot —"
 
 
 @pytest.mark.parametrize(("fault", "state"), [(Stop, "Unreachable"), (Partition, "Partitioned")])
@@ -54,8 +55,9 @@ async def test_the_node_in_trouble_comes_first(
     nodes.refresh()
     first, second, _third = nodes.tiles.values()
     assert (first.tile.node, first.tile.state, first.tile.is_lost) == (leader, state, True)
-    assert first.tile.detail.startswith("stopped since" if fault is Stop else "since")
-    assert (second.tile.state, "since" in second.tile.detail) == ("Leader", True)
+    assert first.tile.cause.startswith("stopped since" if fault is Stop else "since")
+    assert not first.tile.values
+    assert (second.tile.state, "since" in second.tile.note) == ("Leader", True)
 
 
 def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
@@ -66,7 +68,7 @@ def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, vi
     nodes.refresh()
     tile = nodes.tiles["node1"].tile
     assert (tile.state, tile.is_past) == ("was leader", True)
-    assert tile.detail == "term 4  ·  42\xa0s ago"
+    assert (tile.note, tile.values[0]) == ("42\xa0s ago", ("Term", "4", True))
 
 
 def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
@@ -87,3 +89,18 @@ def test_many_nodes_share_the_width_in_rows(nodes: NodeTiles, view: ViewContext)
     assert len(places) == 9
     assert not any(one.intersects(other) for at, one in enumerate(places) for other in places[at + 1 :])
     assert max(place.bottom() for place in places) < nodes.height()
+
+
+def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
+    qtbot: QtBot, nodes: NodeTiles, view: ViewContext, live: Story
+) -> None:
+    view.show(live.monitor)
+    live.sent_subscribe("node1", ALL_TOPICS - {Topic.UPTIME})
+    nodes.refresh()
+    (link,) = nodes.tiles["node2"].links.values()
+    with qtbot.waitSignal(view.subscriptions_requested):
+        QTest.mouseClick(link, Qt.MouseButton.LeftButton)
+    assert (link.accessibleName(), view.node) == ("Uptime of node2: turned off", None)
+    live.sent_subscribe("node1", ALL_TOPICS)
+    nodes.refresh()
+    assert link.isHidden()

@@ -1,0 +1,186 @@
+"""What the tile of each node says. Pure functions of the state."""
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
+from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.subscriptions import off_since_ns
+from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle, age_text, count_text, size_text, time_text
+from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.qt.style.icons import ROLE_SYMBOLS
+from helios_desktop.qt.style.theme import role_word
+
+TURNED_OFF: Final = "Turned off"
+SEPARATOR: Final = "  ·  "
+_DAY_NS: Final = 86_400 * NS
+_UPTIME_VALID_NS: Final = 35 * NS
+"""Three periods of the slowest source of uptimes."""
+_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
+
+
+class TileValue(NamedTuple):
+    """A value below its label. `is_old`: it is the last one that was reported, and may not be true any more."""
+
+    label: str
+    text: str
+    is_old: bool = False
+
+
+class Tile(NamedTuple):
+    """The contents of a node's tile.
+
+    state:       its role, or what is wrong with it
+    note:        beside the state: since when it leads, or how old its values are
+    cause:       of its trouble, in place of `values`; "" without trouble
+    has_problem: it takes part in the cluster, but needs attention
+    is_past:     all reports are stale, and the role is the last one reported
+    """
+
+    node: str
+    symbol: str
+    state: str
+    note: str = ""
+    values: tuple[TileValue, ...] = ()
+    cause: str = ""
+    is_lost: bool = False
+    is_past: bool = False
+    role: Role = Role.UNKNOWN
+    has_problem: bool = False
+
+    @property
+    def text(self) -> str:
+        """The whole tile in one line, with the full name."""
+        values = (f"{value.label} {value.text}" for value in self.values)
+        return ", ".join(filter(None, (f"{self.node}: {self.state} {self.note}".strip(), self.cause, *values)))
+
+    @property
+    def brief(self) -> str:
+        """The one most important detail, for the wall and the page with all clusters."""
+        lags = (value.text for value in self.values if value.label == "Lag" and not value.is_old)
+        lag = next((f"lag {text}" for text in lags if text[0].isdigit() and self.role is not Role.LEADER), "")
+        return self.cause.split(SEPARATOR)[0] or self.note or lag
+
+
+def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
+    """Return a tile per member: first those with a problem, then the leader, then the others."""
+    members = [health.members.get(name) or MemberHealth(name) for name in state.nodes]
+    members.sort(key=lambda one: (_ORDER.index(_last_role(one, state)), one.id))
+    tiles = [_with_finding(_tile(one, state, health, now_ns, times), one, health) for one in members]
+    names = short_names(state.members)
+    tiles = [tile._replace(cause=names.shorten(tile.cause)) for tile in tiles]
+    return sorted(tiles, key=lambda tile: (not tile.is_lost, tile.node if tile.is_lost else "", not tile.has_problem))
+
+
+def _last_role(member: MemberHealth, state: ClusterState) -> Role:
+    """Return the current role, or the last one that was known if nothing is known about the member now."""
+    if member.role is not Role.UNKNOWN or member.reachability is not Reachability.UNKNOWN:
+        return member.role
+    roles = (span.role for span in reversed(state.role_spans.get(member.id, ())))
+    return next((role for role in roles if role is not Role.UNKNOWN), None) or Role.UNKNOWN
+
+
+def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Tile:
+    """Return the tile with what is wrong with a member that is not lost, in place of its values."""
+    if member.is_lost or not member.label:
+        return tile
+    found = next((one for one in health.findings if member.id in one.nodes and one.label == member.label), None)
+    has_problem = found is None or found.level is not Health.HEALTHY
+    return tile._replace(values=(), cause=_joined(member.label, found.detail if found else ""), has_problem=has_problem)
+
+
+def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Tile:
+    node, role = state.nodes[member.id], _last_role(member, state)
+    if member.is_lost:
+        word = member.reachability.value.capitalize()
+        cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
+        since = f"{cause} {_since_text(member.since_ns, now_ns, times)}".strip()
+        behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""
+        return Tile(node.id, "cross", word, cause=_joined(since, behind), is_lost=True)
+    is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN
+    values = tuple(_values(node, state, role, now_ns, is_past=is_past))
+    is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
+    age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
+    if is_past:
+        was = "Unknown" if role is Role.UNKNOWN else f"was {role.value}"
+        symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
+        return Tile(node.id, symbol, was, age, values, is_past=True, role=role)
+    since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
+    return Tile(node.id, ROLE_SYMBOLS[role], role_word(role), f"last status {age}" if age else since, values, role=role)
+
+
+def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[TileValue]:
+    observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
+    is_old = is_past or node.is_stale
+    if off_since_ns(state, Topic.STATUS) is not None:
+        yield TileValue("Term and lag", TURNED_OFF)
+        is_old = observer.opened_ns is None or observer.report.stopped is not None
+    else:
+        yield TileValue("Term", _count(node.term), is_old)
+        if role is Role.LEADER:
+            status = observer.report.status
+            yield TileValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
+        else:
+            yield TileValue("Lag", _count(node.lag), is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns)
+    uptime = _uptime(node, observer, now_ns, is_old=is_old)
+    if any(one.capabilities.has_topics for one in state.observers.values()):
+        snapshot = TileValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
+        for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
+            yield value if off_since_ns(state, topic) is None else TileValue(value.label, TURNED_OFF)
+        return
+    # etcd reports no snapshots, and uptime and size only if it serves metrics.
+    report = observer.report
+    size = report.measurements[-1].size_bytes if report.measurements else None
+    if size is not None and report.measured is not None:
+        yield uptime
+        yield TileValue("Database", size_text(size), is_old or now_ns - report.measured.received_ns > _UPTIME_VALID_NS)
+    elif report.status is not None and report.status.value.version:
+        yield TileValue("Version", report.status.value.version, is_old)
+
+
+def _uptime(node: NodeState, observer: ObserverState, now_ns: int, *, is_old: bool) -> TileValue:
+    reported = observer.report.uptime
+    if reported is None or node.uptime_ns is None:
+        return TileValue("Uptime", UNKNOWN)
+    return TileValue("Uptime", _one_unit(node.uptime_ns), is_old or now_ns - reported.at_ns > _UPTIME_VALID_NS)
+
+
+def _snapshot_text(observer: ObserverState, now_ns: int) -> str:
+    """Return the age of the last snapshot; its index if the time at which it was taken is unknown."""
+    known = observer.report.snapshot
+    if known is None:
+        return UNKNOWN
+    snapshot = known.value
+    if snapshot.index is None:
+        return "none yet"
+    age_ms = None if snapshot.statistics is None else snapshot.statistics.latest_snapshot_age_ms
+    # A pushed snapshot has a size. An index that changed between two timely statuses is new, too.
+    is_new = snapshot.size_bytes is not None or known.at_ns > (observer.steady_ns or known.at_ns)
+    if age_ms is None and not (is_new and snapshot.statistics is None and known.observation.kind is Kind.FRAME):
+        return f"index {count_text(snapshot.index)}"
+    return f"{_one_unit(now_ns - known.at_ns + (age_ms or 0) * 1_000_000)} ago"
+
+
+def _one_unit(duration_ns: int) -> str:
+    """Return `10 min` instead of `10 min 4 s`, which would be movement without information."""
+    return age_text(duration_ns).partition(" ")[0]
+
+
+def _count(count: int | None) -> str:
+    return UNKNOWN if count is None else count_text(count)
+
+
+def _joined(*parts: str) -> str:
+    return SEPARATOR.join(filter(None, parts))
+
+
+def _since_text(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
+    if at_ns is None:
+        return ""
+    if now_ns - at_ns >= _DAY_NS or times is TimeStyle.RELATIVE:
+        return f"for {age_text(now_ns - at_ns)}"
+    return f"since {time_text(at_ns, times)}"

@@ -1,0 +1,54 @@
+"""What belongs to one cluster stays there, and the palette and the menus find everything once."""
+
+import pytest
+from PySide6.QtWidgets import QMenu
+
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.qt.commands.palette_entries import Titles, action_entries
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.scene import Story
+from tests.qt.window.test_main_window import watching, window
+
+__all__ = ["watching", "window"]
+
+
+async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: MainWindow, live: Story) -> None:
+    panels, other = watching.panels, Story("http://127.0.0.1:9090", name="Other")
+    other.go_live()
+    watching.view.open_node("node2")
+    panels.timeline.header.choose(EventFilter(nodes=frozenset({"node2"}), types=frozenset({"error"})))
+    panels.charts.range.select(live.now_s - 10, live.now_s)
+    watching.show_monitor(live.monitor)
+    assert (watching.view.node, panels.timeline.header.filter.nodes) == ("node2", {"node2"})
+    watching.show_monitor(other.monitor)
+    assert (watching.view.node, panels.side.isHidden(), panels.charts.range.selected) == (None, True, None)
+    assert (panels.timeline.header.filter, panels.timeline.header.search.text()) == (EventFilter(), "")
+
+
+@pytest.mark.parametrize(
+    ("word", "action"),
+    [
+        ("subscription", "subscriptions.show"),
+        ("uptime", "subscriptions.uptime"),
+        ("snapshot", "subscriptions.snapshot"),
+        ("metrics", "subscriptions.custom_metrics"),
+        ("peers", "subscriptions.peer_changes"),
+        ("errors", "events.errors"),
+    ],
+)
+async def test_palette_finds_the_words_of_the_guide(watching: MainWindow, word: str, action: str) -> None:
+    entries = [entry for entry in action_entries(watching.commands) if not entry.disabled_reason]
+    found = Titles([(entry.title, entry.synonyms) for entry in entries]).find(word)
+    assert action in [entries[match.title_index].id for match in found[:3]]
+
+
+async def test_menu_of_the_cluster_repeats_no_entry(watching: MainWindow) -> None:
+    def titles(menu: QMenu) -> list[str]:
+        submenus = [submenu for action in menu.actions() if isinstance(submenu := action.menu(), QMenu)]
+        own = [action.text() for action in menu.actions() if action.text() and action.menu() is None]
+        return own + [title for submenu in submenus for title in titles(submenu)]
+
+    menus = watching.menuBar().actions()
+    found = titles(watching.clusters.menu(watching, watching.commands, menus, watching.view.theme))
+    assert len(found) == len(set(found))
+    assert watching.commands["program.quit"].text() in found

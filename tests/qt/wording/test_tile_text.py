@@ -1,0 +1,37 @@
+"""The values of a tile: only what the source reports, and no age that is a guess."""
+
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.qt.wording.tile_text import TileValue, tiles_of
+from tests.qt.scene import Story
+
+
+def values_of(story: Story) -> dict[str, TileValue]:
+    state = story.monitor.state
+    return {value.label: value for value in tiles_of(state, state.health, story.now_ns, TimeStyle.UTC)[0].values}
+
+
+def run(story: Story, seconds: int) -> None:
+    for _second in range(seconds):
+        story.now_s += 1
+        for node in story.monitor.state.members:
+            story.status(node)
+        story.tick()
+
+
+def test_uptime_has_one_unit_and_is_dimmed_if_it_is_no_longer_reported(live: Story) -> None:
+    live.frame("node1", "uptime", {"current_uptime": "3h30m5s"})
+    run(live, 1)
+    assert values_of(live)["Uptime"] == ("Uptime", "3\xa0h", False)
+    run(live, 40)
+    assert values_of(live)["Uptime"].is_old
+
+
+def test_snapshot_has_an_age_only_if_it_is_known_when_it_was_taken(story: Story) -> None:
+    story.go_live()
+    status = {"node_id": "node1", "state": "Leader", "term": 4, "snapshot_last": 900}
+    story.frame("node1", "status", status)
+    run(story, 2)
+    assert values_of(story)["Last snapshot"].text == "index 900"
+    story.frame("node1", "snapshot", {"index": 950, "term": 4, "size_bytes": 1_000, "duration_ms": 5})
+    run(story, 14)
+    assert values_of(story)["Last snapshot"].text == "14\xa0s ago"
