@@ -55,7 +55,7 @@ def _positions(nodes: list[str], width: int) -> dict[str, QPointF]:
     count = len(nodes)
     if count == 2:
         return {node: QPointF(width * (0.2 + 0.6 * number), _LINE_PX / 2) for number, node in enumerate(nodes)}
-    radius_px = 52 if count == 3 else 26 + 16 * count
+    radius_px = 40 if count == 3 else 14 * count
     angles = [2 * pi * number / count for number in range(count)]
     return {
         node: QPointF(width * (0.5 + 0.32 * sin(angle)), radius_px - radius_px * cos(angle) + _LINE_PX / 2)

@@ -78,12 +78,14 @@ class IncidentDetails(DetailsPage):
         ]
         # The band says whether writes work now. The panel adds for how long they did not.
         is_said = is_open and story.incident.outage is None and not story.incident.slow_s
+        what, more = story.impact
+        impact = cited(what) + (paragraph("", short(more)) if more else "")
         return "".join(
             (
                 "" if is_named else section(short(f"{story.title} {story.duration}"), paragraph("", story.period)),
-                section("Impact on writes", "" if is_said else cited(*map(short, story.impact))),
-                self._connectivity(story, is_open=is_open),
+                section("Impact on writes", "" if is_said else impact),
                 section("Timeline", numbered(marks)),
+                self._connectivity(story, is_open=is_open),
                 section("Evidence", *self._evidence(story.evidence)),
                 section("What to do", steps(story.steps, short)),
                 "" if view.is_past_incident else self._others(story) + self._blind_spot(),

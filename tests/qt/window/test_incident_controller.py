@@ -93,7 +93,8 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     assert window.view.story == story
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
-    assert (window.shown, window.view.story, window.view.is_paused) == (past.story.monitor, None, False)
+    assert window.shown is past.story.monitor
+    assert (window.view.incident, window.view.is_paused) == (None, False)
     assert (panels.title.isVisible(), panels.nodes.isVisible(), panels.side.isVisible()) == (False, True, False)
     assert (panels.charts.shown_keys, panels.charts.range.selected) == (["term"], None)
 
