@@ -13,7 +13,7 @@ HELIOS_NATS ?= $(wildcard $(CURDIR)/build/nats/usr/sbin)
 export HELIOS_ETCD HELIOS_NATS
 
 help:
-	@echo "make demo     open the app on a local demo cluster (without a display: events and a picture)"
+	@echo "make demo     open the app on a local demo cluster (without a display: in this terminal)"
 	@echo "make test     run lint, types, import contracts and all tests; under five minutes on two cores"
 	@echo "make test-pythons  run all tests with the oldest and the newest supported Python"
 	@echo "make test-lowest   run all tests with the lowest versions of packages that pyproject.toml allows"

@@ -37,6 +37,9 @@ analysis = Analysis(
     hiddenimports=[
         *collect_submodules("helios_desktop.cli.commands"),
         *collect_submodules("helios_desktop.core.cluster.rules"),
+        # So are the widgets that Textual adds to each screen, and the widths of characters.
+        *collect_submodules("textual.widgets"),
+        *collect_submodules("rich._unicode_data"),
     ],
     excludes=EXCLUDED,
     noarchive=False,

@@ -269,9 +269,7 @@ def _check_display(facts: QtFacts) -> Verdict:
     if not facts.qt:
         return _WITHOUT_QT
     if not facts.has_display:
-        return note(
-            "No display found.", "Use “helios-desktop tail” in this terminal, or --screenshot FILE for a picture."
-        )
+        return note("No display found.", "“helios-desktop SOURCE” shows a cluster in this terminal.")
     screens = ", ".join(f"{screen.width}×{screen.height} @ {screen.scale:g}" for screen in facts.screens)
     return ok(f"One screen: {screens}." if len(facts.screens) == 1 else f"{len(facts.screens)} screens: {screens}.")
 

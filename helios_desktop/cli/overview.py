@@ -1,81 +1,63 @@
-"""`helios-desktop SOURCE` without a display: the headline, the members and the last incidents, kept up to date."""
+"""`helios-desktop SOURCE` with neither a display nor a terminal: headline, members and incidents, at each change."""
 
 from collections import deque
+from collections.abc import Iterable, Iterator
 from typing import Final, TextIO
 
 from helios_desktop.cli.event_lines import line_start
 from helios_desktop.cli.live_cluster import Listener, print_live
 from helios_desktop.cli.output import Output
-from helios_desktop.cli.prompt import is_asking
-from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth
-from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG
+from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth, Writes
+from helios_desktop.core.cluster.replication import HIGH_LAG
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, summary
-from helios_desktop.core.model.formatting import time_text
+from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.tls import NOT_VERIFIED
-from helios_desktop.core.system.terminal import escaped, escaped_line, printable, unescaped
+from helios_desktop.core.system.terminal import escaped, escaped_line, printable
 
 MAX_INCIDENTS: Final = 10
-_CLEAR: Final = "\x1b[H\x1b[2J"
-_COLOURS: Final = {
-    Health.HEALTHY: "\x1b[1m",
-    Health.DEGRADED: "\x1b[1;33m",
-    Health.CRITICAL: "\x1b[1;31m",
-    Health.UNKNOWN: "\x1b[1m",
-}
-_RESET: Final = "\x1b[0m"
 
 
-async def show_overview(monitor: Monitor, *, out: TextIO, err: TextIO, colour: bool) -> int:
+async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: TextIO, err: TextIO) -> int:
     """Run `monitor`, and write the status of the cluster. Returns the exit code.
 
-    A terminal is redrawn at each tick. A pipe or file gets a new paragraph if the headline, the verdict on writes
-    or a member changes.
+    There is a new paragraph if the headline, the verdict on writes, a member or an incident changes.
     """
-    incidents: deque[str] = deque(maxlen=MAX_INCIDENTS)
-    is_terminal = out.isatty()
+    incidents = deque(_incident_lines(monitor.log.events(0)), maxlen=MAX_INCIDENTS)
 
     def make_listener(output: Output) -> Listener:
         shown: object = None
 
         def listener(observation: Observation, events: tuple[Event, ...]) -> None:
             nonlocal shown
-            incidents.extend(
-                f"{line_start(event.at_ns, event.severity, None, is_coloured=colour)} {escaped(summary(event))}"
-                for event in events
-                if isinstance(event.body, Incident)
-            )
-            if observation.kind is not Kind.TICK or (is_terminal and is_asking()):
+            incidents.extend(_incident_lines(events))
+            if observation.kind is not Kind.TICK:
                 return
             state = monitor.state
             health = state.health
             blind_spot = [f"  {escaped(health.blind_spot)}", ""] if health.blind_spot else []
             rows = [*_members(health, state), *blind_spot, *incidents]
-            lines = [*_headline(health, is_coloured=colour), *rows]
-            # Without the detail, whose durations change each second.
+            # Without the detail, whose durations change each second. A pause of the clients is no change either.
             causes = [one.cause for one in health.findings] if health.members else health.detail
-            content = health.headline, health.writes, health.tolerance, causes, rows
-            if is_terminal:
-                now = time_text(state.now_ns, None)
-                # The warning at the start is no longer on the screen.
-                warning = f"Warning: {NOT_VERIFIED}\n" if monitor.config.skips_verify else ""
-                output.write(f"{_CLEAR}{printable(monitor.config.name)}  {now}\n{warning}\n" + "\n".join(lines))
-            elif content != shown:
-                output.write("\n".join(lines) + "\n")
+            writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
+            content = health.headline, writes, health.tolerance, causes, rows
+            if content != shown:
+                heading = [log_time_text(state.now_ns, None), *map(escaped_line, (health.headline, health.detail))]
+                output.write("\n".join([*heading, "", *rows]).rstrip() + "\n")
             shown = content
 
         return listener
 
-    return await print_live(monitor, make_listener, None, out=unescaped(out), err=err)
+    return await print_live(monitor, make_listener, for_s, out=out, err=err)
 
 
-def _headline(health: ClusterHealth, *, is_coloured: bool) -> tuple[str, ...]:
-    headline = escaped_line(health.headline)
-    return f"{_COLOURS[health.level]}{headline}{_RESET}" if is_coloured else headline, escaped_line(health.detail), ""
+def _incident_lines(events: Iterable[Event]) -> Iterator[str]:
+    for event in events:
+        if isinstance(event.body, Incident):
+            yield f"{line_start(event.at_ns, event.severity, None, is_coloured=False)} {escaped_line(summary(event))}"
 
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
@@ -93,9 +75,9 @@ def _member_status(member: MemberHealth, state: ClusterState) -> str:
     parts = [member.role.value]
     if node is not None and not node.is_stale and node.term is not None:
         parts.append(f"term {node.term}")
-    # A small lag is only entries in flight, which are not worth a new line each second.
-    if node is not None and (node.lag or 0) > IN_FLIGHT_LAG:
-        parts.append(f"lag {node.lag}")
+    # Without the number, which changes each second.
+    if node is not None and (node.lag or 0) >= HIGH_LAG:
+        parts.append("behind")
     if label:
         parts.append(label)
     return f"{'★' if member.role is Role.LEADER else ' '} {', '.join(parts)}"

@@ -24,9 +24,16 @@ _INPUT_MODES, _LOCAL_MODES, _CHARACTERS = 0, 3, 6
 
 def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Ask | None:
     """Return the function that asks the user, or None without a terminal, and in a background job."""
-    if terminal_in is None or terminal_out is None or not (terminal_in.isatty() and terminal_out.isatty()):
+    if terminal_in is None or terminal_out is None or not is_interactive(terminal_in, terminal_out):
         return None
-    return None if _is_in_background(terminal_in.fileno()) else _Prompt(terminal_in.fileno(), terminal_out).ask
+    return _Prompt(terminal_in.fileno(), terminal_out).ask
+
+
+def is_interactive(terminal_in: TextIO | None, terminal_out: TextIO) -> bool:
+    """Return whether both streams are a terminal, and this is not a background job."""
+    if terminal_in is None or not (terminal_in.isatty() and terminal_out.isatty()):
+        return False
+    return not _is_in_background(terminal_in.fileno())
 
 
 def is_asking() -> bool:

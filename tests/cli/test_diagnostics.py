@@ -42,7 +42,7 @@ async def test_all_checks_run_in_order_and_have_names(machine: Machine, monkeypa
         (QtFacts(libraries={"libdbus-1.so.3": "libdbus-1-3"}), DiagnosticStep.QT, Outcome.NOTE, "libdbus-1-3"),
         (QtFacts(failure="no plugin"), DiagnosticStep.QT, Outcome.FAILED, "QT_QPA_PLATFORM"),
         (QtFacts(missing="PySide6"), DiagnosticStep.DRAWING, Outcome.SKIPPED, ""),
-        (replace(WINDOWS, has_display=False), DiagnosticStep.DISPLAY, Outcome.NOTE, "helios-desktop tail"),
+        (replace(WINDOWS, has_display=False), DiagnosticStep.DISPLAY, Outcome.NOTE, "helios-desktop SOURCE"),
         (replace(WINDOWS, font_problem="gone"), DiagnosticStep.FONTS, Outcome.FAILED, "Reinstall"),
         (replace(WINDOWS, draws=False), DiagnosticStep.DRAWING, Outcome.FAILED, "Qt"),
     ],

@@ -20,7 +20,7 @@ import sys
 from helios_desktop.cli.main import main
 
 assert main(["--help"]) == 0
-print(sorted({"aiohttp", "numpy", "PySide6", "helios_desktop.cli.commands.tail"} & set(sys.modules)))
+print(sorted({"aiohttp", "numpy", "PySide6", "textual", "helios_desktop.cli.commands.tail"} & set(sys.modules)))
 """
 
 MODULES = """

@@ -85,7 +85,7 @@ def test_window_without_display_suggests_alternatives(tmp_path: Path) -> None:
     code, _, err = run(["-m", "helios_desktop"], {}, tmp_path)
     assert code == 1
     assert "no display" in err
-    assert "helios-desktop tail" in err
+    assert "helios-desktop --demo" in err
 
 
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
@@ -134,23 +134,22 @@ def test_tail_works_without_a_home_directory_and_passwd_entry(tmp_path: Path, ho
 
 SHORT_DEMO = """
 import sys
-from helios_desktop.qt.app import desktop
 from helios_desktop.cli.main import main
 from helios_desktop.cli.commands import window
-window.WITHOUT_TERMINAL_S, desktop.PICTURE_INTERVAL_S = float(sys.argv[1]), 1.0
-sys.exit(main(["--demo", "--or-terminal"]))
+window.WITHOUT_TERMINAL_S = float(sys.argv[1])
+code = main(["--demo", "--or-terminal"])
+sys.exit(code or "textual" in sys.modules)
 """
 
 
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
-def test_demo_without_display_prints_events_and_saves_a_picture(tmp_path: Path) -> None:
-    code, out, err = given_time(
-        lambda seconds: run(["-c", SHORT_DEMO, f"{seconds:g}"], {}, tmp_path), lambda done: "live" in done[1], 4
+def test_demo_without_display_and_terminal_prints_the_overview_and_ends(tmp_path: Path) -> None:
+    code, out, _err = given_time(
+        lambda seconds: run(["-c", SHORT_DEMO, f"{seconds:g}"], {}, tmp_path), lambda done: "★ leader" in done[1], 3
     )
     assert code == 0
-    assert "build/demo.png" in err.splitlines()[0]
-    assert "live" in out
-    assert (tmp_path / "build/demo.png").read_bytes().startswith(b"\x89PNG")
+    assert "★ leader" in out
+    assert "pong" not in out
 
 
 def test_screenshot_needs_no_display(tmp_path: Path) -> None:

@@ -8,21 +8,18 @@ import sys
 from collections.abc import Coroutine, Iterable
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
 import click
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.output import has_colours
+from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import install_command, missing_libraries
 from helios_desktop.core.system.version import PROGRAM, version_line
-
-if TYPE_CHECKING:
-    from helios_desktop.core.monitor.monitor import Monitor
 
 WITHOUT_TERMINAL_S: Final = 30.0
 """How long `--or-terminal` runs without a terminal."""
@@ -90,7 +87,7 @@ def open_window(
 ) -> int | Coroutine[Any, Any, int]:
     """Run the window and return the exit code, or return the coroutine that shows `source` in the terminal instead.
 
-    or_terminal: without a display, print the events of the demo, and keep a picture of the window in a file
+    or_terminal: without a display, stop after `WITHOUT_TERMINAL_S` if there is no terminal either
 
     Raises `CommandError`, `ResolveError` and `click.UsageError`.
     """
@@ -100,9 +97,9 @@ def open_window(
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
     # The other commands print what happens from now on, and need no past.
     source = replace(source, demo=replace(source.demo, has_past=True))
-    is_offscreen = screenshot is not None or not has_display()
-    if is_offscreen and screenshot is None and not or_terminal:
-        return _without_display(source)
+    is_offscreen = screenshot is not None
+    if not is_offscreen and not has_display():
+        return _without_display(source, WITHOUT_TERMINAL_S if or_terminal else None)
     if is_offscreen:
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
     try:
@@ -112,7 +109,7 @@ def open_window(
     except ImportError as error:
         if isinstance(error, ModuleNotFoundError) and source.cluster.name and not is_offscreen:
             # A server that is reached with `ssh -X` has a display, but often no Qt.
-            return _show_in_terminal(source)
+            return _show_in_terminal(source, None)
         raise CommandError(ExitCode.FAILURE, _why_no_qt(error)) from None
     _check_system_libraries()
     if not _can_connect_to_x11():
@@ -123,8 +120,7 @@ def open_window(
         OpenRequest(source.cluster, source.demo, source.recording, source.link),
         source.resolve,
         theme,
-        desktop.Screenshot(screenshot, after_s or 5.0, size or (1280, 800)) if is_offscreen else None,
-        _print_demo_events,
+        None if screenshot is None else desktop.Screenshot(screenshot, after_s or 5.0, size or (1280, 800)),
     )
     try:
         return desktop.run(start)
@@ -139,29 +135,27 @@ def command_like(word: str, commands: Iterable[str]) -> str:
     return next(iter(difflib.get_close_matches(word, commands, 1)), "")
 
 
-def _without_display(source: GivenSource) -> Coroutine[Any, Any, int]:
+def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any, Any, int]:
     program = click.get_current_context().command
     if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
     if not source.cluster.is_given:
-        advice = f"Use “{PROGRAM} tail” in this terminal, or --screenshot FILE for a picture."
+        advice = f"To watch a cluster in this terminal, specify it, or try “{PROGRAM} --demo”."
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. {advice}")
-    return _show_in_terminal(source)
+    return _show_in_terminal(source, for_s)
 
 
-async def _show_in_terminal(source: GivenSource) -> int:
-    from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - the same
-    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - it loads numpy, which would delay --help
+async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
+    """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
+    from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
+    from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
 
     async with open_cluster(source) as cluster:
-        return await show_overview(cluster.make_monitor(None), out=sys.stdout, err=sys.stderr, colour=has_colours())
+        if not (is_interactive(sys.stdin, sys.stderr) and sys.stdout.isatty()) or os.environ.get("TERM") == "dumb":
+            return await show_overview(cluster.make_monitor(None), for_s, out=sys.stdout, err=sys.stderr)
+        from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
 
-
-async def _print_demo_events(monitor: "Monitor") -> int:
-    from helios_desktop.cli.commands.tail import TailOptions, tail  # noqa: PLC0415 - it loads numpy, which would delay --help
-
-    options = TailOptions(for_s=None if sys.stdout.isatty() else WITHOUT_TERMINAL_S)
-    return await tail(monitor, options, out=sys.stdout, err=sys.stderr, colour=has_colours())
+        return await show_terminal_view(cluster.make_monitor(None), sys.stderr)
 
 
 def _why_no_qt(error: ImportError) -> str:

@@ -3,7 +3,6 @@
 import asyncio
 import gc
 import os
-import random
 import sys
 import tempfile
 import time
@@ -11,7 +10,7 @@ from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, NoReturn
+from typing import Any, Final
 
 from PySide6.QtCore import QBuffer, QSettings
 from PySide6.QtGui import QImageWriter
@@ -25,14 +24,11 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.source import Question
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.root import resolve_output
-from helios_desktop.core.system.tasks import Tasks, in_background
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt import loop
@@ -45,12 +41,10 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.loop import first_paint
 from helios_desktop.qt.style.theme import DARK, LIGHT, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow, window_settings
-from helios_gateway.demo.demo_cluster import demo_cluster, why_no_demo
+from helios_gateway.demo.demo_cluster import why_no_demo
 
 SESSION_FILE: Final = "last_open.json"
 """The session file, next to the folder of the journals."""
-DEMO_PICTURE: Final = Path("build/demo.png")
-PICTURE_INTERVAL_S: Final = 10.0
 
 
 class StartError(Exception):
@@ -59,12 +53,9 @@ class StartError(Exception):
 
 @dataclass(frozen=True)
 class Screenshot:
-    """Draw the window offscreen with `size` (width and height), save it in `path` after `after_s` seconds, and exit.
+    """Draw the window offscreen with `size` (width and height), save it in `path` after `after_s` seconds, and exit."""
 
-    Without a `path`, run the demo, and keep `DEMO_PICTURE` up to date.
-    """
-
-    path: Path | None
+    path: Path
     after_s: float
     size: tuple[int, int]
 
@@ -73,17 +64,15 @@ class Screenshot:
 class StartOptions:
     """How the app is started.
 
-    resolve:      returns the cluster that `request` names; it can ask for a password, and raises `ResolveError`
-    theme:        "dark" or "light"; None for the one in the settings
-    screenshot:   None for a window on the screen
-    print_events: runs the monitor of the demo if `screenshot` has no path, and returns the exit code
+    resolve:    returns the cluster that `request` names; it can ask for a password, and raises `ResolveError`
+    theme:      "dark" or "light"; None for the one in the settings
+    screenshot: None for a window on the screen
     """
 
     request: OpenRequest
     resolve: Callable[[SavedClusters, Secrets], Awaitable[ClusterConfig]]
     theme: str | None
     screenshot: Screenshot | None
-    print_events: Callable[[Monitor], Awaitable[int]]
 
 
 def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda window: None) -> int:
@@ -144,8 +133,6 @@ async def _main(
             if instance is not None:
                 notifications.begin()
                 instance.serve(lambda request: requests.start(_open_request(request, program, host)))
-            if start.screenshot is not None and start.screenshot.path is None:
-                return await _run_without_display(start, program, window)
             restore = partial(session.run, window.say, restores=settings.current.window.reopen)
             await _show(start, host, restore)
         finally:
@@ -168,7 +155,7 @@ async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Cor
         await _open(start, host)
     elif request.link:
         window.follow_link(request.link)
-    if start.screenshot is not None and start.screenshot.path is not None:
+    if start.screenshot is not None:
         await asyncio.sleep(start.screenshot.after_s)
         _save_picture(window, start.screenshot.path)
     elif request.recording is not None or request.source.is_given or request.link:
@@ -243,28 +230,6 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
         problem = await host.connect(await start.resolve(host.saved_clusters, host.secrets))
     if problem is not None:
         host.window.say(problem)
-
-
-async def _run_without_display(start: StartOptions, program: Program, window: MainWindow) -> int:
-    """Run the demo without a display: print its events, and keep a picture of the window up to date."""
-    print(
-        f"No display found: printing the events of the demo cluster. {DEMO_PICTURE} is a picture of the window.",
-        file=sys.stderr,
-    )
-    async with demo_cluster(start.request.demo) as demo, in_background(_keep_drawing(window), "pictures"):
-        # `print_events` runs the monitor, and nothing is recorded.
-        opened = OpenCluster(demo.config(), demo.access)
-        opened.monitor = monitor = Monitor(
-            opened.config, now_ns=make_clock(), rng=random.SystemRandom(), wall_ns=program.now_ns
-        )
-        program.fleet.add(opened)
-        return await start.print_events(monitor)
-
-
-async def _keep_drawing(window: MainWindow) -> NoReturn:
-    while True:
-        await asyncio.sleep(PICTURE_INTERVAL_S)
-        _save_picture(window, DEMO_PICTURE)
 
 
 def _save_picture(window: MainWindow, path: Path) -> None:

@@ -221,7 +221,7 @@ async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
     async with observed.serving(), connected(observed.url) as socket:
         config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
         monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
-        showing = asyncio.create_task(show_overview(monitor, out=terminal, err=StringIO(), colour=False))
+        showing = asyncio.create_task(show_overview(monitor, out=terminal, err=StringIO()))
         try:
             await until(lambda: headline() == "Healthy")
             with monkeypatch.context() as stuck:

@@ -1,0 +1,166 @@
+"""The terminal view as a Textual app: keys, resizing and repainting."""
+
+import asyncio
+from collections.abc import Sequence
+from typing import ClassVar, Final
+
+from textual import events
+from textual.app import App, ComposeResult
+from textual.binding import Binding, BindingType
+from textual.content import Content
+from textual.geometry import Region
+from textual.strip import Strip
+from textual.widget import Widget
+
+from helios_desktop.cli.exit_codes import StopReason
+from helios_desktop.cli.terminal import cells
+from helios_desktop.cli.terminal.page import Choices, Mode, listed, page, selected_row
+from helios_desktop.cli.terminal.snapshot import MAX_ROWS, Snapshot, Snapshots
+
+REFRESH_S: Final = 1.0
+
+
+class Lines(Widget):
+    """Shows finished lines. Only those that change are sent to the terminal, which can be at the end of a slow link."""
+
+    def __init__(self, *, is_ascii: bool) -> None:
+        super().__init__()
+        self._is_ascii = is_ascii
+        self._lines: Sequence[Content] = ()
+
+    def show(self, lines: Sequence[Content]) -> None:
+        """Replace the lines."""
+        before, self._lines = self._lines, lines
+        if len(before) != len(lines):
+            self.refresh()
+        for row, (old, new) in enumerate(zip(before, lines, strict=False)):
+            if not old.is_same(new):
+                self.refresh(Region(0, row, self.size.width, 1))
+
+    def render_line(self, y: int) -> Strip:
+        """Return one row of the screen."""
+        content = cells.left(self._lines[y] if y < len(self._lines) else "", self.size.width)
+        segments = content.render_segments(self.visual_style)
+        if self._is_ascii:
+            segments = [one._replace(text=cells.as_ascii(one.text)) for one in segments]
+        return Strip(segments)
+
+
+class TerminalView(App[StopReason], inherit_bindings=False):
+    """Shows a cluster until the user quits, which is the result, or until `hidden` is set.
+
+    notices: sentences to show below the headline; the caller can change them
+    error:   the unexpected exception that has ended it
+    """
+
+    CSS = (
+        f"Screen {{ overflow: hidden; }} Lines {{ height: 100%; background: {cells.BACKGROUND}; color: {cells.TEXT}; }}"
+    )
+    ENABLE_COMMAND_PALETTE = False
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("up,k", "move(-1)"),
+        Binding("down,j", "move(1)"),
+        Binding("pageup", "move(-10)"),
+        Binding("pagedown", "move(10)"),
+        Binding("home", f"move(-{MAX_ROWS})"),
+        Binding("end", f"move({MAX_ROWS})"),
+        Binding("enter", "open('why')"),
+        Binding("e", "open('events')"),
+        Binding("question_mark", "open('help')"),
+        Binding("escape", "open('overview')"),
+        Binding("g", "next_graph"),
+        Binding("r", "next_range"),
+        Binding("p", "pause"),
+        Binding("q", "stop('FINISHED')"),
+        Binding("ctrl+c", "stop('INTERRUPTED')", priority=True),
+        Binding("ctrl+z", "suspend_process"),
+    ]
+
+    def __init__(self, snapshots: Snapshots, choices: Choices, notices: Sequence[str], *, is_ascii: bool) -> None:
+        # With `ansi_color`, NO_COLOR removes the colours, and does not turn them into shades of grey.
+        super().__init__(ansi_color=True)
+        self.hidden = asyncio.Event()
+        self.error: Exception | None = None
+        self._snapshots = snapshots
+        self._choices = choices
+        self._notices = notices
+        self._lines = Lines(is_ascii=is_ascii)
+        self._shown: Snapshot = choices.paused or snapshots.take()
+
+    def compose(self) -> ComposeResult:
+        """Yield the only widget."""
+        yield self._lines
+
+    def on_load(self) -> None:
+        """Undo that Textual starts tasks eagerly from Python 3.12 on: the monitor runs in the same loop."""
+        asyncio.get_running_loop().set_task_factory(None)
+
+    def on_mount(self) -> None:
+        """Start to repaint."""
+        self.set_interval(REFRESH_S, self.repaint)
+        self.run_worker(self._exit_when_hidden)
+
+    def on_resize(self, event: events.Resize) -> None:
+        """Fit the new size."""
+        self._draw(*event.size)
+
+    async def _exit_when_hidden(self) -> None:
+        await self.hidden.wait()
+        self.exit()
+
+    def _handle_exception(self, error: Exception) -> None:
+        # Textual would print a traceback with all local variables, which can include secrets.
+        self.error = self.error or error
+        self.panic()
+
+    def repaint(self) -> None:
+        """Show the present, unless the view is paused."""
+        present = self._snapshots.take()  # also while paused, or the log could drop an incident meanwhile
+        self._shown = self._choices.paused or present
+        self._draw(*self.size)
+
+    def _draw(self, width: int, height: int) -> None:
+        self._lines.show(page(self._shown, self._choices, self._notices, width, height))
+
+    def action_move(self, rows: int) -> None:
+        """Move the selection, or scroll."""
+        choices = self._choices
+        if choices.mode == "overview":
+            incidents = listed(self._shown)
+            chosen = incidents[max(0, min(selected_row(self._shown, choices) + rows, len(incidents) - 1))]
+            # At the top, the selection follows the newest incident.
+            choices.selected = None if chosen is None or chosen is incidents[0] else chosen.key
+        else:
+            choices.scroll += rows
+        self.repaint()
+
+    def action_open(self, mode: Mode) -> None:
+        """Show a panel, or the overview if that panel is shown already."""
+        choices = self._choices
+        row = selected_row(self._shown, choices)
+        choices.mode, choices.scroll = "overview" if mode == choices.mode else mode, 0
+        if choices.mode == "why":
+            chosen = listed(self._shown)[row]
+            choices.selected = chosen and chosen.key  # a newer incident must not replace the one that is being read
+        elif row == 0:
+            choices.selected = None
+        self.repaint()
+
+    def action_next_graph(self) -> None:
+        """Show the next graph of the members."""
+        self._choices.graph += 1
+        self.repaint()
+
+    def action_next_range(self) -> None:
+        """Show the next time range."""
+        self._choices.range += 1
+        self.repaint()
+
+    def action_pause(self) -> None:
+        """Freeze the view, or go live again."""
+        self._choices.paused = self._shown if self._choices.paused is None else None
+        self.repaint()
+
+    def action_stop(self, reason: str) -> None:
+        """End the command."""
+        self.exit(StopReason[reason])

@@ -1,0 +1,217 @@
+"""The leaders and the graphs on one time axis. Graphs are braille patterns: two samples per cell, four dots per row."""
+
+import math
+from collections.abc import Callable, Mapping, Sequence
+from itertools import groupby
+from typing import Final, NamedTuple
+
+import numpy as np
+from textual.content import Content
+
+from helios_desktop.cli.terminal import cells
+from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, WARNING, Part, left, line, right
+from helios_desktop.cli.terminal.members import FRESH_NS, name_width
+from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.core.cluster.role_history import leadership_intervals
+from helios_desktop.core.cluster.rules import GRAPHS
+from helios_desktop.core.cluster.series import Array, Series
+from helios_desktop.core.model.formatting import amount_text, latency_text, rate_text, share_text, tick_time_text
+from helios_desktop.core.model.member_colours import member_colours
+from helios_desktop.core.model.timestamps import NS
+
+FIXED_ROWS: Final = 3
+"""The time axis, the leaders, and the title of the members' graph."""
+_VALUE_WIDTH: Final = 10
+_LOG_RATIO: Final = 20
+"""The scale is logarithmic if the peak is this many times the median."""
+_TICK_STEPS_S: Final = (10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600)
+_DOTS: Final = ((0, 0x40, 0x44, 0x46, 0x47), (0, 0x80, 0xA0, 0xB0, 0xB8))
+"""The bits of a column that is zero to four dots high, in the left and in the right half of a cell."""
+_TEXTS: Final[Mapping[str, Callable[[float | None], str]]] = {
+    "ms": latency_text,
+    "/s": rate_text,
+    "%": share_text,
+    "": amount_text,
+}
+
+
+class MemberGraph(NamedTuple):
+    """A graph with a series per member. A value above `high` is drawn like a warning."""
+
+    title: str
+    unit: str
+    series: Mapping[str, Series]
+    high: float = math.inf
+
+
+class TimeAxis(NamedTuple):
+    """`columns` columns of dots, each `step_s` long. The last one contains `now_s`."""
+
+    now_s: float
+    step_s: float
+    columns: int
+
+    @property
+    def start_s(self) -> float:
+        """The beginning of the first column. It moves in whole steps, so that a graph keeps its shape."""
+        return (self.now_s // self.step_s + 1 - self.columns) * self.step_s
+
+    def cell(self, at_ns: int) -> int:
+        """Return the cell of a time; a negative one before the start."""
+        return int((at_ns / NS - self.start_s) // (2 * self.step_s))
+
+
+class Trace(NamedTuple):
+    """The value of each column of dots, NaN without data. `now` is None if the last sample is old."""
+
+    values: Array
+    now: float | None
+    peak: float | None
+
+
+def member_graphs(shot: Snapshot) -> list[MemberGraph]:
+    """Return the graphs for which the source has data, the latency of the disks or the network first."""
+    found: dict[str, dict[str, Series]] = {}
+    for key, series in shot.series.items():
+        if key.kind == "measured" and (observer := shot.state.observers.get(key.observer)) and observer.node:
+            lines = found.setdefault(key.name, {})
+            # A member can have had several addresses.
+            lines[observer.node] = max(lines.get(observer.node, series), series, key=lambda one: one.last_s)
+        elif key.kind == "lag" or (key.kind == "peer" and key.stat == "p99" and not key.rpc and not key.observer):
+            found.setdefault(key.kind, {})[key.name] = series
+    kinds = {"wal_fsync": ("WAL fsync p99", "ms"), "peer": ("Latency p99 from the leader", "ms")}
+    kinds["lag"] = "Entries behind", ""
+    kinds |= {key: (graph.title, graph.unit) for key, graph in GRAPHS.items() if key not in kinds}
+    return [
+        MemberGraph(title, unit, found[key], GRAPHS[key].high if key in GRAPHS else math.inf)
+        for key, (title, unit) in kinds.items()
+        if key in found
+    ]
+
+
+def trace(series: Series | None, axis: TimeAxis, *, is_mean: bool = False) -> Trace:
+    """Return the highest sample of each column, or their mean.
+
+    A sample also fills the columns since the previous one, unless there is a gap. Nothing follows the last sample.
+    """
+    columns = np.full(axis.columns, np.nan)
+    if series is None:
+        return Trace(columns, None, None)
+    first = int(np.searchsorted(series.times_s, axis.start_s))
+    end = int(np.searchsorted(series.times_s, axis.now_s, side="right"))
+    if end <= first:
+        return Trace(columns, None, None)
+    times_s, values = series.times_s[first:end], series.values[first:end]
+    places = np.minimum((times_s - axis.start_s) // axis.step_s, axis.columns - 1).astype(np.intp)
+    is_joined = ~np.isin(times_s, series.breaks_s)
+    is_joined[0] &= first > 0
+    following = np.searchsorted(places, np.arange(places[-1]))
+    columns[: places[-1]] = np.where(is_joined[following], values[following], np.nan)
+    filled, begins, counts = np.unique(places, return_index=True, return_counts=True)
+    columns[filled] = np.add.reduceat(values, begins) / counts if is_mean else np.maximum.reduceat(values, begins)
+    is_fresh = axis.now_s - times_s[-1] <= FRESH_NS / NS
+    return Trace(columns, float(values[-1]) if is_fresh else None, float(values.max()))
+
+
+def graph_rows(shot: Snapshot, graph: MemberGraph, range_s: int, width: int, height: int) -> list[Content]:
+    """Return at most `height` rows, which is at least `FIXED_ROWS` + 2: the leaders, one graph, and the commits."""
+    label_width = max(name_width(shot, width) + 2, len("Commits")) + 1
+    plot_width = width - label_width - 2 * _VALUE_WIDTH
+    axis = TimeAxis(shot.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
+    members = [one for one in shot.members if one.id in graph.series]
+    shown = members[: height - FIXED_ROWS - 1]
+    rows_each = (height - FIXED_ROWS) // (len(shown) + 1)
+    colours = member_colours([*shot.state.nodes, *shot.state.role_spans])
+    traces = [trace(graph.series[one.id], axis) for one in shown]
+    scale, is_log = _scale(traces, graph.unit)
+    notes = ["log scale"] * is_log + [f"{len(shown)} of {len(members)} members"] * (len(shown) < len(members))
+
+    def plot(label: Part, one: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool) -> list[Content]:
+        now, text = one.now if is_live else None, _TEXTS[of.unit]
+        *above, last = _braille(shares, one.values > of.high, colour, rows_each)
+        values = (
+            right((text(value), WARNING if (value or 0) > of.high else style), _VALUE_WIDTH)
+            for value, style in ((now, ""), (one.peak, FAINT))
+        )
+        return [*(line(" " * label_width, row) for row in above), line(left(label, label_width), last, *values)]
+
+    headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("NOW", "PEAK"))
+    rows = [
+        line(" " * label_width, (_tick_labels(axis), FAINT), *headings),
+        line(left(("Leader", QUIET), label_width), _leader_lane(shot, axis), _leader_now(shot)),
+        line((graph.title, QUIET), (f"  {', '.join(notes)}", FAINT)),
+    ]
+    for member, one in zip(shown, traces, strict=True):
+        colour = colours[member.id].dark
+        label = f"  {shot.name_of(member.id, label_width - 3)}", colour
+        rows += plot(label, one, scale(one.values), colour, graph, is_live=shot.is_live and not member.is_lost)
+    # The series of the leader comes first. The highest rate of a column would hide that writes stopped.
+    rates = next((series for key, series in shot.series.items() if key.kind == "commit_rate"), None)
+    commits = trace(rates, axis, is_mean=True)
+    shares = commits.values / (commits.peak or 1)
+    return rows + plot(("Commits", QUIET), commits, shares, QUIET, MemberGraph("", "/s", {}), is_live=shot.is_live)
+
+
+def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array], bool]:
+    """Return the function from values to shares of the height, the same for all members, and whether it is a log."""
+    values = np.concatenate([np.empty(0), *(one.values for one in traces)])
+    values = values[values > 0]
+    peak = max(float(values.max(initial=0)), 100 if unit == "%" else 0) or 1
+    if unit != "ms" or not len(values) or peak <= _LOG_RATIO * (median := float(np.median(values))):
+        return lambda plotted: plotted / peak, False
+    floor = median / 2
+    return lambda plotted: np.log(np.maximum(plotted, floor) / floor) / math.log(peak / floor), True
+
+
+def _braille(shares: Array, is_high: Sequence[bool] | Array, colour: str, rows: int) -> list[Content]:
+    """Return the rows of a graph from the top. Any value has at least one dot, so that only a gap is empty."""
+    dots = np.nan_to_num(np.clip(np.rint(shares * 4 * rows), 1, 4 * rows)).astype(np.intp).reshape(-1, 2)
+    styles = [WARNING if high else colour for high in np.reshape(is_high, (-1, 2)).any(axis=1)]
+    found = []
+    for row in reversed(range(rows)):
+        patterns = (_DOTS[0][first] | _DOTS[1][second] for first, second in np.clip(dots - 4 * row, 0, 4).tolist())
+        found.append(_runs([chr(cells.BRAILLE + one) if one else " " for one in patterns], styles))
+    return found
+
+
+def _runs(characters: Sequence[str], styles: Sequence[str]) -> Content:
+    runs = groupby(zip(characters, styles, strict=True), key=lambda cell: cell[1])
+    return line(*(("".join(character for character, _style in run), style) for style, run in runs))
+
+
+def _tick_labels(axis: TimeAxis) -> str:
+    cell_s, width, text = 2 * axis.step_s, axis.columns // 2, ""
+    step_s = next((one for one in _TICK_STEPS_S if one / cell_s >= len("00:00:00") + 2), _TICK_STEPS_S[-1])
+    for at_s in range(math.ceil(axis.start_s / step_s) * step_s, int(axis.now_s) + 1, step_s):
+        label = tick_time_text(at_s * NS, step_s, None)
+        start = axis.cell(at_s * NS) - len(label) // 2
+        if len(text) <= start <= width - len(label):
+            text = text.ljust(start) + label
+    return text.ljust(width)
+
+
+def _leader_lane(shot: Snapshot, axis: TimeAxis) -> Content:
+    """Return a line for each leader, with its name if that fits; crosses without a leader; nothing if it is unknown."""
+    width = axis.columns // 2
+    lane = [(" ", "")] * width
+    intervals = [one for one in leadership_intervals(shot.state) if one.is_known and axis.cell(one.until_ns) >= 0]
+    # An outage is drawn last, so that it shows even if it is shorter than a cell.
+    for interval in sorted(intervals, key=lambda one: one.leader is None):
+        first, end = max(0, axis.cell(interval.since_ns)), min(width, axis.cell(interval.until_ns) + 1)
+        drawn = [("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)] * (end - first)
+        if interval.leader is not None and drawn:
+            name = f" {shot.name_of(interval.leader, 2 * _VALUE_WIDTH)} "
+            if axis.cell(interval.since_ns) >= 0:
+                drawn[0] = "┃", ACCENT
+            if len(name) == cells.widest([name]) <= len(drawn) - 3:
+                drawn[2 : len(name) + 2] = [(character, QUIET) for character in name]
+        lane[first : first + len(drawn)] = drawn
+    return _runs([character for character, _style in lane], [style for _character, style in lane])
+
+
+def _leader_now(shot: Snapshot) -> Content:
+    health = shot.health
+    if health.leader is None:
+        return right(("None", CRITICAL) if health.has_leader is False else ("Unknown", FAINT), _VALUE_WIDTH)
+    name = f" {shot.name_of(health.leader, 2 * _VALUE_WIDTH - 1)}"
+    return right(name, max(_VALUE_WIDTH, cells.widest([name])))

@@ -1,0 +1,97 @@
+"""The lists of incidents and events, and *Why?*."""
+
+import re
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from textual.content import Content
+
+from helios_desktop.cli.terminal.cells import CRITICAL, FAINT, QUIET, STRONG, WARNING, left, line, spread, wrapped
+from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.core.cluster.advice import cluster_steps
+from helios_desktop.core.cluster.incident_story import incident_story
+from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
+from helios_desktop.core.model.formatting import date_text, duration_text, minute_text, time_text
+from helios_desktop.core.model.incident import Incident
+
+_COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}
+_SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
+
+
+def incident_row(shot: Snapshot, incident: Incident, width: int) -> Content:
+    """Return when an incident began, what happened, and for how long."""
+    is_open = incident in shot.state.open_incidents
+    colour = _COLOURS.get(incident.severity, QUIET) if is_open and shot.is_live else FAINT
+    if incident.until_ns is not None:
+        has_duration = "{duration}" in incident.phrases[1]
+        end = duration_text(incident.until_ns - incident.since_ns) if has_duration else ""
+    elif is_open and shot.is_live:
+        end = "ongoing" if incident.back_ns is None else "recovering"
+    else:
+        end = "end unknown"
+    what, _separator, more = shot.names.shorten(incident.sentence).partition("; ")
+    text = line((what, STRONG if is_open else ""), (more and f"; {more}", QUIET))
+    sign = f" {SEVERITY_SIGNS[incident.severity]} ", colour
+    return spread(line(_time(shot, incident.since_ns), sign, text), (end, colour), width)
+
+
+def event_row(shot: Snapshot, event: Event, width: int) -> Content:
+    """Return when an event happened, to which member, and its summary."""
+    sign = f" {SEVERITY_SIGNS[event.severity]} ", _COLOURS.get(event.severity, FAINT)
+    text, name = shot.names.shorten(summary(event)), shot.names.of(event.node or event.observer)
+    return left(line(_time(shot, event.at_ns), sign, ("" if name in text else f"{name}: ", QUIET), text), width)
+
+
+def _time(shot: Snapshot, at_ns: int) -> tuple[str, str]:
+    is_today = date_text(at_ns, None) == date_text(shot.now_ns, None)
+    return time_text(at_ns, None) if is_today else minute_text(at_ns, None, with_day=True), QUIET
+
+
+def why_rows(shot: Snapshot, incident: Incident | None, width: int) -> list[Content]:
+    """Return the story of an incident, or for None the reasons for the present health."""
+
+    def statement(what: str, more: str = "", indent: str = "") -> list[Content]:
+        text = line(shot.names.shorten(what), (shot.names.shorten(f" {more}".rstrip()), QUIET))
+        return wrapped(text, width, (indent, FAINT))
+
+    def advice(steps: Sequence[Step]) -> list[list[Content]]:
+        return [[*statement(step.what, step.why, "- "), *_command_rows(step.command, width)] for step in steps]
+
+    if incident is None:
+        health = shot.health
+        reasons = [one.text for one in health.reasons] + [health.blind_spot] * bool(health.blind_spot)
+        return [
+            *wrapped(line((shot.names.shorten(health.headline), STRONG)), width),
+            *statement(health.detail),
+            *_section("Evidence", (statement(text, indent="- ") for text in reasons)),
+            *_section("What to do", advice(cluster_steps(shot.state, lambda at_ns: time_text(at_ns, None)))),
+        ]
+    story = incident_story(incident, shot.state, None)
+    marks = (statement(one.what, one.more, f"{time_text(one.at_ns, None)}  ") for one in story.marks)
+    return [
+        *wrapped(line((shot.names.shorten(story.title), STRONG), (f" {story.duration}", QUIET)), width),
+        *wrapped(line((story.period, QUIET)), width),
+        *([line(), *statement(story.why)] if story.why else []),
+        *_section("Impact on writes", [statement(*story.impact)] if story.impact.what else []),
+        *_section("Timeline", marks),
+        *_section("Evidence", (statement(one.what, one.more, "- ") for one in story.evidence)),
+        *_section("What to do", advice(story.steps)),
+    ]
+
+
+def _section(heading: str, items: Iterable[list[Content]]) -> list[Content]:
+    rows = [row for item in items for row in item]
+    return [line(), line((heading, STRONG)), *rows] if rows else []
+
+
+def _command_rows(command: str, width: int) -> list[Content]:
+    """Break a command between its arguments, so that a shell accepts the lines if they are copied."""
+    texts: list[str] = []
+    for word in _SHELL_WORD.findall(command):
+        if texts and len(f"    {texts[-1]} {word} \\") <= width:
+            texts[-1] += f" {word}"
+        else:
+            texts = [*texts[:-1], *(f"{last} \\" for last in texts[-1:]), word]
+    return [row for text in texts for row in wrapped(line(text), width, "    ")]

@@ -1,0 +1,169 @@
+"""The table of the members. It has only the columns for which the source reports values."""
+
+from collections.abc import Callable
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+from textual.content import Content
+
+from helios_desktop.cli.terminal import cells
+from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, STRONG, WARNING, Part, left, line, right
+from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.core.cluster.health import MemberHealth
+from helios_desktop.core.cluster.measured import quota_share
+from helios_desktop.core.cluster.rules import GRAPHS
+from helios_desktop.core.cluster.state import NodeState, observers_by_node
+from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text, latency_text, share_text, size_text
+from helios_desktop.core.model.report import MemberReport, Role
+from helios_desktop.core.model.timestamps import NS
+
+WIDE: Final = 110
+"""From this width on, there is room for all columns."""
+FRESH_NS: Final = 20 * NS
+"""A measurement is current for this long: the slowest source reports one every 15 s."""
+_BAR_WIDTH: Final = 16
+_MAX_GAP: Final = 5
+_SYMBOLS: Final = {Role.LEADER: "★", Role.CANDIDATE: "▲", Role.UNKNOWN: "?"}
+
+
+class _Figures(NamedTuple):
+    """What is known about a member. What is no longer current is left out."""
+
+    node: NodeState
+    report: MemberReport
+    now_ns: int
+
+
+def _count(value: int | None) -> Part:
+    return UNKNOWN if value is None else count_text(value)
+
+
+def _fsync(one: _Figures) -> Part:
+    graph = GRAPHS["wal_fsync"]
+    value_ms = graph.value(one.report) if one.report.measurements else None
+    return latency_text(value_ms), f"{STRONG} {WARNING}" if (value_ms or 0) > graph.high else ""
+
+
+def _latency(one: _Figures) -> Part:
+    return latency_text(None if one.node.latency is None else one.node.latency.p99_value_ms)
+
+
+def _database(one: _Figures) -> Part:
+    size = one.report.measurements[-1].size_bytes if one.report.measurements else None
+    if size is None:
+        return UNKNOWN
+    share = quota_share(one.report)
+    percent = "" if share is None else share_text(100 * share)
+    return line(
+        (percent, WARNING if 100 * (share or 0) > GRAPHS["quota"].high else ""), right((size_text(size), QUIET), 9)
+    )
+
+
+def _quota_bar(one: _Figures) -> Part:
+    if (share := quota_share(one.report)) is None:
+        return UNKNOWN
+    filled = round(min(share, 1) * _BAR_WIDTH)
+    return line(("█" * filled, QUIET), ("░" * (_BAR_WIDTH - filled), cells.BORDER))
+
+
+def _uptime(one: _Figures) -> Part:
+    started = one.report.started_ns
+    return UNKNOWN if started is None else age_text(one.now_ns - started.value)
+
+
+def _snapshot(one: _Figures) -> Part:
+    return _count((one.node.snapshot and one.node.snapshot.value.index) or None)
+
+
+def _version(one: _Figures) -> Part:
+    return (one.report.status and one.report.status.value.version[:12]) or UNKNOWN, QUIET
+
+
+_COLUMNS: Final[tuple[tuple[str, Callable[[_Figures], Part], bool], ...]] = (
+    ("TERM", lambda one: _count(one.node.term), False),
+    ("LAG", lambda one: _count(one.node.lag), True),
+    ("APPLIED", lambda one: _count(one.node.last_applied), False),
+    ("FSYNC P99", _fsync, True),
+    ("LATENCY P99", _latency, True),
+    ("QUOTA", _quota_bar, False),
+    ("DATABASE", _database, True),
+    ("UPTIME", _uptime, True),
+    ("SNAPSHOT", _snapshot, True),
+    ("VERSION", _version, False),
+)
+"""The heading, the value, and whether a narrow terminal has the column."""
+
+
+def name_width(shot: Snapshot, width: int) -> int:
+    """Return the number of cells for the name of a member, in a panel with this width."""
+    return min(max(cells.widest(map(shot.names.of, shot.state.nodes)), len("NAME")), width // 4)
+
+
+def member_rows(shot: Snapshot, width: int, max_rows: int) -> list[Content]:
+    """Return the headings, and a row per member. If these are more than `max_rows`, the last one counts the rest."""
+    members = shot.members if len(shot.members) <= max_rows else shot.members[: max_rows - 1]
+    names = name_width(shot, width)
+    starts = [line("  ", left(("NAME", FAINT), names), "  ", left(("ROLE", FAINT), 11))]
+    starts += (_name_and_role(shot, member, names) for member in members)
+    figures = _figures(shot, members)
+    columns: list[list[Part]] = []
+    room = width - starts[0].cell_length
+    for heading, value, is_essential in _COLUMNS:
+        column: list[Part] = [(heading, FAINT), *map(value, figures)]
+        has_values = any(line(cell).plain != UNKNOWN for cell in column[1:])
+        if has_values and (is_essential or width >= WIDE) and cells.widest(column) + 2 <= room:
+            columns.append(column)
+            room -= cells.widest(column) + 2
+    gap = min(_MAX_GAP, 2 + room // max(1, len(columns)))
+    widths = [cells.widest(column) + gap for column in columns]
+    values = [line(*map(right, (column[row] for column in columns), widths)) for row in range(len(starts))]
+    for row, member in enumerate(members, 1):
+        if absence := _absence(shot, member):
+            values[row] = line("  ", (absence, CRITICAL if member.is_lost else FAINT))
+        elif member.label and cells.widest([member.label]) + 2 <= width - starts[0].cell_length - sum(widths):
+            values[row] = line(values[row], "  ", (member.label, WARNING if shot.has_problem(member) else QUIET))
+    rest = len(shot.members) - len(members)
+    return [*map(line, starts, values), *([line((f"  and {rest} more", FAINT))] if rest else [])]
+
+
+def _figures(shot: Snapshot, members: list[MemberHealth]) -> list[_Figures]:
+    observers, found = observers_by_node(shot.state.observers.values()), []
+    for member in members:
+        node, report = shot.state.nodes[member.id], MemberReport()
+        is_measured = shot.is_live and shot.now_ns - (node.latency_ns or 0) <= FRESH_NS
+        if node.is_stale or not shot.is_live or member.id not in observers:
+            # The leader can still report on a member whose own server does not.
+            lag = node.lag if shot.is_live and shot.now_ns - (node.lag_ns or 0) <= FRESH_NS else None
+            node = NodeState(node.id, lag=lag, latency=node.latency)
+        else:
+            report = observers[member.id].report
+        if report.measurements and shot.now_ns - report.measurements[-1].at_ns > FRESH_NS:
+            report = replace(report, measurements=())
+        found.append(_Figures(node if is_measured else replace(node, latency=None), report, shot.now_ns))
+    return found
+
+
+def _name_and_role(shot: Snapshot, member: MemberHealth, width: int) -> Content:
+    symbol, word = _SYMBOLS.get(member.role, "●"), member.role.value
+    colour = symbol_colour = ACCENT if member.role is Role.LEADER else QUIET
+    if member.is_lost:
+        symbol, word, colour, symbol_colour = "✕", member.reachability.value, CRITICAL, CRITICAL
+    elif shot.has_problem(member):
+        symbol, symbol_colour = "▲", WARNING
+    name = left((shot.name_of(member.id, width), STRONG), width)
+    return line((symbol, symbol_colour), " ", name, "  ", left((word.capitalize(), colour), 11))
+
+
+def _absence(shot: Snapshot, member: MemberHealth) -> str:
+    """Return what replaces the values of a member that is lost, or about which nothing is known; otherwise ""."""
+    node = shot.state.nodes[member.id]
+    if member.is_lost:
+        cause = "" if member.label.lower() in ("", member.reachability.value) else f"{member.label}. "
+        return (
+            cause
+            + ("" if member.since_ns is None else f"Last took part {age_text(shot.now_ns - member.since_ns)} ago.")
+            or " "
+        )
+    if member.role is Role.UNKNOWN and (node.is_stale or not shot.is_live):
+        return "No data" if node.reported_ns is None else f"No data for {age_text(shot.now_ns - node.reported_ns)}"
+    return ""

@@ -1,0 +1,169 @@
+"""The whole screen as lines: the headline, the panels, and the keys."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from textual.content import Content
+
+from helios_desktop.cli.terminal import cells
+from helios_desktop.cli.terminal.cells import FAINT, QUIET, RAISED, STRONG, WARNING, box, left, line, spread, wrapped
+from helios_desktop.cli.terminal.graphs import FIXED_ROWS, MemberGraph, graph_rows, member_graphs
+from helios_desktop.cli.terminal.incidents import event_row, incident_row, why_rows
+from helios_desktop.cli.terminal.members import member_rows
+from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.formatting import age_text, time_text
+from helios_desktop.core.model.incident import Incident
+
+RANGES: Final = ((300, "5 minutes"), (900, "15 minutes"), (3600, "hour"), (60, "minute"))
+_TALL: Final = 30
+"""From this height on, the headline has a margin."""
+_MIN_GRAPH_WIDTH: Final = 60
+_MIN_GRAPH_HEIGHT: Final = FIXED_ROWS + 4
+_MIN_LIST_HEIGHT: Final = 4
+_MAX_ROWS_PER_GRAPH: Final = 5
+_MAX_TEXT_WIDTH: Final = 120
+_BANDS: Final = {
+    Health.HEALTHY: ("●", "", QUIET, ""),
+    Health.UNKNOWN: ("?", "", QUIET, RAISED),
+    Health.DEGRADED: ("▲", WARNING, "#e3cfa6", "on #35280c"),
+    Health.CRITICAL: ("✕", "#ffffff", "#ffe3e0", "on #b92f28"),
+}
+"""The symbol, the colours of the headline and of the lesser text, and the background."""
+_HELP: Final = (
+    ("↑ ↓", "Select an incident, or scroll. Page Up, Page Down, Home and End work too."),
+    ("Enter", "Why? Show the cause of the incident, its impact on writes, and what to do."),
+    ("e", "Show the events, without periodic messages like status and latency."),
+    ("g", "Show the next graph of the members."),
+    ("r", "Change the time range of the graphs."),
+    ("p", "Pause the view, or go live again. The cluster is still watched."),
+    ("Esc", "Go back."),
+    ("q", "Quit."),
+    ("★ ● ▲ ✕", "Leader, follower, needs attention, unreachable or partitioned."),
+    ("━ ┃ ✕", "In the row of the leader: a leader, a new one, none. A time without data is empty."),
+)
+
+Mode = Literal["overview", "why", "events", "help"]
+
+
+@dataclass
+class Choices:
+    """What the user has chosen.
+
+    selected: the key of an incident; None for the first row
+    scroll:   the first visible row of a panel other than the overview's
+    graph, range: how often the next one was chosen
+    paused:   what is shown while the view is paused
+    """
+
+    mode: Mode = "overview"
+    selected: tuple[str, int] | None = None
+    scroll: int = 0
+    graph: int = 0
+    range: int = 0
+    paused: Snapshot | None = None
+
+
+def listed(shot: Snapshot) -> list[Incident | None]:
+    """Return the rows of the list. None stands for the present, if no incident can explain it."""
+    return [None, *shot.incidents] if shot.health.level is Health.UNKNOWN or not shot.incidents else [*shot.incidents]
+
+
+def selected_row(shot: Snapshot, choices: Choices) -> int:
+    """Return the position of the selection in `listed`."""
+    return next((row for row, one in enumerate(listed(shot)) if one and one.key == choices.selected), 0)
+
+
+def page(shot: Snapshot, choices: Choices, notices: Sequence[str], width: int, height: int) -> list[Content]:
+    """Return at most `height` lines. `choices.scroll` is limited to what there is to scroll."""
+    inner = width - cells.BOX_MARGIN
+    top = _headline(shot, width, is_paused=choices.paused is not None, is_tall=height >= _TALL)
+    for notice in (*notices, *filter(None, [shot.health.blind_spot])):
+        top += _at_most(2, line((shot.names.shorten(notice), WARNING)), width - 4, " ! ")
+    if shot.members:
+        room = height - len(top) - _MIN_GRAPH_HEIGHT - _MIN_LIST_HEIGHT - 4
+        members = member_rows(shot, inner, max(3, room))
+        top += box("Members", shot.names.label, members, width, len(members) + 2)
+    room = max(3, height - len(top) - 1)
+    keys = [("Esc", "Back")]
+    if choices.mode == "overview":
+        graphs = _graphs(shot, choices, width, room)
+        panels = graphs + _incidents(shot, choices, width, room - len(graphs))
+        keys = [("↑↓", "Select")] * (len(listed(shot)) > 1) + [("Enter", "Why?"), ("e", "Events")]
+        if graphs:
+            keys += [("g", "Graph")] * (len(member_graphs(shot)) > 1) + [("r", "Range")]
+    else:
+        title, rows = _text_panel(shot, choices, inner)
+        hidden = max(0, len(rows) - room + 2)
+        first = choices.scroll = max(0, min(choices.scroll, hidden))
+        note = f"lines {first + 1} to {first + room - 2} of {len(rows)}" if hidden else ""
+        # Without sides, which would be copied with a command.
+        panels = box(title, note, rows[first:], width, room, sides=" ")
+        keys += [("↑↓", "Scroll")] * bool(hidden)
+    keys += [("p", "Pause" if choices.paused is None else "Go live"), ("?", "Help"), ("q", "Quit")]
+    return [*(top + panels)[: max(0, height - 1)], _key_bar(keys, width)]
+
+
+def _headline(shot: Snapshot, width: int, *, is_paused: bool, is_tall: bool) -> list[Content]:
+    health = shot.health
+    symbol, colour, quiet, band = _BANDS[health.level]
+    is_trouble = health.level in (Health.DEGRADED, Health.CRITICAL) and health.since_ns is not None
+    age = f"  {age_text(shot.now_ns - (health.since_ns or 0))}" if is_trouble else ""
+    title = line((f"{symbol} {shot.names.shorten(health.headline)}", f"{STRONG} {colour}"), (age, quiet))
+    name = left((shot.name, STRONG), min(cells.widest([shot.name]), width // 4))
+    cluster = line((f" {shot.environment} ", "bold reverse"), " ", name) if shot.environment else name
+    status = ("Paused", "bold reverse") if is_paused else ("● Live" if shot.is_live else "No data", quiet)
+    clock = line(status, (f"  {time_text(shot.now_ns, None, with_zone=is_tall)}", quiet))
+    inner = width - 4
+    detail = _at_most(2, line(shot.names.shorten(health.detail)), inner - clock.cell_length - 2, "  ")
+    rows = [line()] * is_tall + [spread(title, cluster, inner), spread(detail[0], clock, inner), line(*detail[1:])]
+    return [left(line("  ", row), width).stylize_before(band) for row in rows]
+
+
+def _at_most(count: int, text: Content, width: int, indent: str) -> list[Content]:
+    """Break a text into lines, and cut the last one if they are too many."""
+    rows = wrapped(text, width, indent)
+    if len(rows) > count:
+        rows[count - 1 :] = [left(line(rows[count - 1], " ", rows[count][len(indent) :]), width)]
+    return rows
+
+
+def _graphs(shot: Snapshot, choices: Choices, width: int, room: int) -> list[Content]:
+    """Return the panel of the graphs, with room left for the incidents; nothing if it does not fit."""
+    if width < _MIN_GRAPH_WIDTH or room < _MIN_GRAPH_HEIGHT + _MIN_LIST_HEIGHT - 1:
+        return []
+    graphs = member_graphs(shot) or [MemberGraph("No measurements of the members yet", "", {})]
+    graph = graphs[choices.graph % len(graphs)]
+    range_s, range_name = RANGES[choices.range % len(RANGES)]
+    count, fixed = sum(one.id in graph.series for one in shot.members) + 1, FIXED_ROWS + 2
+    rows_each = max(1, min(_MAX_ROWS_PER_GRAPH, (room - fixed - 2 * _MIN_LIST_HEIGHT) // max(count, 4)))
+    height = max(FIXED_ROWS + 2, min(FIXED_ROWS + count * rows_each, room - _MIN_LIST_HEIGHT - 2))
+    rows = graph_rows(shot, graph, range_s, width - cells.BOX_MARGIN, height)
+    return box(f"Last {range_name}", "", rows, width, len(rows) + 2)
+
+
+def _incidents(shot: Snapshot, choices: Choices, width: int, height: int) -> list[Content]:
+    selected, inner, rows = selected_row(shot, choices), width - cells.BOX_MARGIN - 2, []
+    first = max(0, selected - height + 3)
+    present = "The health is unknown." if shot.health.level is Health.UNKNOWN else "No incident was seen so far."
+    for number, incident in enumerate(listed(shot)[first : first + height - 2], first):
+        row = left((present, QUIET), inner) if incident is None else incident_row(shot, incident, inner)
+        rows.append(line("› ", row).stylize_before(RAISED) if number == selected else line("  ", row))
+    return box("Incidents", str(len(shot.incidents) or ""), rows, width, height)
+
+
+def _text_panel(shot: Snapshot, choices: Choices, width: int) -> tuple[str, list[Content]]:
+    if choices.mode == "why":
+        incident = next((one for one in shot.incidents if one.key == choices.selected), None)
+        return "Why?", why_rows(shot, incident, min(width, _MAX_TEXT_WIDTH))
+    if choices.mode == "events":
+        rows = [event_row(shot, event, width) for event in shot.events]
+        return "Events, without periodic messages", rows or [line(("No events so far.", FAINT))]
+    return "Help", [row for keys, text in _HELP for row in wrapped(line(text), width, left((keys, STRONG), 9))]
+
+
+def _key_bar(keys: Sequence[tuple[str, str]], width: int) -> Content:
+    roomy = line(*(line(" ", (f" {key} ", f"{STRONG} {RAISED}"), (f" {what} ", QUIET)) for key, what in keys))
+    tight = line(*(line(" ", (key, STRONG), (f" {what} ", QUIET)) for key, what in keys))
+    return left(roomy if roomy.cell_length <= width else tight, width)

@@ -1,0 +1,94 @@
+"""What the terminal view shows at one moment."""
+
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Final
+
+from helios_desktop.cli.terminal.cells import widest
+from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth
+from helios_desktop.core.cluster.series import SeriesStore
+from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import PERIODIC_TYPES
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.short_names import ShortNames, short_names
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+
+MAX_ROWS: Final = 500
+"""How many incidents are kept, and how many events."""
+_CHANGES: Final = EventFilter(hidden_types=PERIODIC_TYPES)
+
+
+@dataclass(frozen=True)
+class Snapshot:
+    """A cluster at `now_ns`. Only `series` keeps growing, so later samples must be ignored.
+
+    incidents, events: newest first, the incidents that last before all others; no periodic messages
+    """
+
+    name: str
+    environment: str
+    state: ClusterState
+    series: SeriesStore
+    now_ns: int
+    incidents: tuple[Incident, ...]
+    events: tuple[Event, ...]
+
+    @cached_property
+    def health(self) -> ClusterHealth:
+        """The view of the cluster; unknown if the state is old."""
+        return assess(self.state, self.now_ns)
+
+    @property
+    def is_live(self) -> bool:
+        """Whether any server still reports."""
+        is_reporting = any(not observer.is_stale for observer in self.state.observers.values())
+        return is_reporting and not is_state_old(self.state, self.now_ns)
+
+    @cached_property
+    def members(self) -> list[MemberHealth]:
+        """The members: first those with a problem, then the leader, then the others."""
+        found = [self.health.members.get(name) or MemberHealth(name) for name in self.state.nodes]
+        return sorted(
+            found, key=lambda one: (not one.is_lost, not self.has_problem(one), one.role is not Role.LEADER, one.id)
+        )
+
+    @cached_property
+    def names(self) -> ShortNames:
+        """The short names of the members."""
+        return short_names(self.state.nodes)
+
+    def has_problem(self, member: MemberHealth) -> bool:
+        """Return whether a member needs attention."""
+        return any(member.id in one.nodes and one.level is not Health.HEALTHY for one in self.health.findings)
+
+    def name_of(self, member: str, width: int) -> str:
+        """Return the short name of a member in at most `width` cells."""
+        return self.names.fit(member, lambda name: widest([name]) <= width)
+
+
+class Snapshots:
+    """Takes snapshots of a cluster. It keeps incidents and events longer than the log, which periodic messages fill."""
+
+    def __init__(self, source: ClusterSource) -> None:
+        self._source = source
+        self._log: EventLog | None = None
+        self._next = 0
+        self._incidents: dict[tuple[str, int], Incident] = {}
+        self._events: tuple[Event, ...] = ()
+
+    def take(self) -> Snapshot:
+        """Return the present."""
+        source, log, state = self._source, self._source.log, self._source.state
+        events = [log[number] for number in log.select(_CHANGES, self._next if log is self._log else 0)]
+        self._log, self._next = log, log.end
+        self._events = (*reversed(events), *self._events)[:MAX_ROWS]
+        reported = (event.body for event in events if isinstance(event.body, Incident))
+        known = self._incidents | {one.key: one for one in (*reported, *state.recent_incidents, *state.open_incidents)}
+        incidents = sorted(known.values(), key=lambda one: (one not in state.open_incidents, -one.since_ns))[:MAX_ROWS]
+        self._incidents = {one.key: one for one in incidents}
+        name, label = source.config.name, environment_of(source)
+        return Snapshot(name, label, state, source.series, source.now_ns(), tuple(incidents), self._events)
