@@ -18,6 +18,7 @@ from PySide6.QtCore import QPoint, QRect, QSettings
 from PySide6.QtGui import QPixmap
 from PySide6.QtWidgets import QApplication, QLineEdit
 
+from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.recorder import Recorder
@@ -36,6 +37,7 @@ from tests.qt.real_cluster import GATEWAYS, RealCluster, replay
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 from tests.tools.small_png import save_small
+from tests.tools.terminal_picture import terminal_picture
 
 SIZE_PX: Final = (1280, 720)
 LARGE_PX: Final = (1440, 900)
@@ -276,6 +278,12 @@ async def connect(window: MainWindow) -> QPixmap:
     return dialog.grab()
 
 
+async def terminal(window: MainWindow) -> QPixmap:
+    """The same cluster in the terminal view, with the last minute."""
+    assert window.view.source is not None
+    return QPixmap(await terminal_picture(window.view.source, Choices(range=-1)))
+
+
 async def settle(window: MainWindow) -> None:
     """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
     source = window.view.source
@@ -324,6 +332,7 @@ PICTURES: Final[dict[str, DocsPicture]] = {
     "connect": DocsPicture(calm, connect),
     "etcd": DocsPicture(etcd, explained, LARGE_PX),
     "etcd-slow-disk": DocsPicture(slow_disk, explained, LARGE_PX),
+    "terminal": DocsPicture(slow_disk, terminal),
     "raft-calm": DocsPicture(calm, _GRAPHS),
     "raft-election": DocsPicture(election, _GRAPHS),
     "raft-quorum": DocsPicture(no_quorum, _GRAPHS),

@@ -155,7 +155,7 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
             return await show_overview(cluster.make_monitor(None), for_s, out=sys.stdout, err=sys.stderr)
         from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
 
-        return await show_terminal_view(cluster.make_monitor(None), sys.stderr)
+        return await show_terminal_view(cluster.make_monitor(None), sys.stderr, is_demo=source.cluster.is_demo)
 
 
 def _why_no_qt(error: ImportError) -> str:

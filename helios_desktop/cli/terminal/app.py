@@ -14,8 +14,9 @@ from textual.widget import Widget
 
 from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal import cells
-from helios_desktop.cli.terminal.page import Choices, Mode, listed, page, selected_row
+from helios_desktop.cli.terminal.page import Choices, Mode, listed, next_fault, page, selected_row
 from helios_desktop.cli.terminal.snapshot import MAX_ROWS, Snapshot, Snapshots
+from helios_desktop.core.system.version import PROGRAM
 
 REFRESH_S: Final = 1.0
 
@@ -49,7 +50,7 @@ class Lines(Widget):
 class TerminalView(App[StopReason], inherit_bindings=False):
     """Shows a cluster until the user quits, which is the result, or until `hidden` is set.
 
-    notices: sentences to show below the headline; the caller can change them
+    notices: sentences to show below the headline; the caller can change them. What is printed is added
     error:   the unexpected exception that has ended it
     """
 
@@ -71,12 +72,13 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         Binding("g", "next_graph"),
         Binding("r", "next_range"),
         Binding("p", "pause"),
+        Binding("s", "inject_fault"),
         Binding("q", "stop('FINISHED')"),
         Binding("ctrl+c", "stop('INTERRUPTED')", priority=True),
         Binding("ctrl+z", "suspend_process"),
     ]
 
-    def __init__(self, snapshots: Snapshots, choices: Choices, notices: Sequence[str], *, is_ascii: bool) -> None:
+    def __init__(self, snapshots: Snapshots, choices: Choices, notices: list[str], *, is_ascii: bool) -> None:
         # With `ansi_color`, NO_COLOR removes the colours, and does not turn them into shades of grey.
         super().__init__(ansi_color=True)
         self.hidden = asyncio.Event()
@@ -99,6 +101,12 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         """Start to repaint."""
         self.set_interval(REFRESH_S, self.repaint)
         self.run_worker(self._exit_when_hidden)
+        self.begin_capture_print(self)
+
+    def on_print(self, event: events.Print) -> None:
+        """Show a message of the program, such as that of an unexpected error in a background task."""
+        if (sentence := event.text.strip().removeprefix(f"{PROGRAM}: ")) and sentence not in self._notices:
+            self._notices.append(sentence)
 
     def on_resize(self, event: events.Resize) -> None:
         """Fit the new size."""
@@ -160,6 +168,13 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         """Freeze the view, or go live again."""
         self._choices.paused = self._shown if self._choices.paused is None else None
         self.repaint()
+
+    async def action_inject_fault(self) -> None:
+        """Stop the leader of the demo, or start it again."""
+        demo, fault = self._choices.demo, next_fault(self._shown, self._choices)
+        if demo is not None and fault is not None:
+            # It is rejected if the key is pressed again before the view shows its effect, which does no harm.
+            await demo.fault(fault[1])
 
     def action_stop(self, reason: str) -> None:
         """End the command."""

@@ -22,6 +22,8 @@ from helios_desktop.core.model.timestamps import NS
 FIXED_ROWS: Final = 3
 """The time axis, the leaders, and the title of the members' graph."""
 _VALUE_WIDTH: Final = 10
+_HEADROOM: Final = 4 / 3
+"""Keeps the graphs of the members apart."""
 _LOG_RATIO: Final = 20
 """The scale is logarithmic if the peak is this many times the median."""
 _TICK_STEPS_S: Final = (10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600)
@@ -158,7 +160,7 @@ def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array]
     values = values[values > 0]
     peak = max(float(values.max(initial=0)), 100 if unit == "%" else 0) or 1
     if unit != "ms" or not len(values) or peak <= _LOG_RATIO * (median := float(np.median(values))):
-        return lambda plotted: plotted / peak, False
+        return lambda plotted: plotted / (peak if unit == "%" else _HEADROOM * peak), False
     floor = median / 2
     return lambda plotted: np.log(np.maximum(plotted, floor) / floor) / math.log(peak / floor), True
 

@@ -13,7 +13,15 @@ from helios_desktop.core.cluster.health import MemberHealth
 from helios_desktop.core.cluster.measured import quota_share
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.state import NodeState, observers_by_node
-from helios_desktop.core.model.formatting import UNKNOWN, age_text, count_text, latency_text, share_text, size_text
+from helios_desktop.core.model.formatting import (
+    UNKNOWN,
+    age_text,
+    count_text,
+    latency_text,
+    share_text,
+    size_text,
+    time_text,
+)
 from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.timestamps import NS
 
@@ -158,12 +166,8 @@ def _absence(shot: Snapshot, member: MemberHealth) -> str:
     """Return what replaces the values of a member that is lost, or about which nothing is known; otherwise ""."""
     node = shot.state.nodes[member.id]
     if member.is_lost:
-        cause = "" if member.label.lower() in ("", member.reachability.value) else f"{member.label}. "
-        return (
-            cause
-            + ("" if member.since_ns is None else f"Last took part {age_text(shot.now_ns - member.since_ns)} ago.")
-            or " "
-        )
+        cause = "Not taking part" if member.label.lower() in ("", member.reachability.value) else member.label
+        return cause if member.since_ns is None else f"{cause} since {time_text(member.since_ns, None)}"
     if member.role is Role.UNKNOWN and (node.is_stale or not shot.is_live):
         return "No data" if node.reported_ns is None else f"No data for {age_text(shot.now_ns - node.reported_ns)}"
     return ""

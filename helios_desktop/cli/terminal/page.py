@@ -13,6 +13,7 @@ from helios_desktop.cli.terminal.incidents import event_row, incident_row, why_r
 from helios_desktop.cli.terminal.members import member_rows
 from helios_desktop.cli.terminal.snapshot import Snapshot
 from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import age_text, time_text
 from helios_desktop.core.model.incident import Incident
 
@@ -24,6 +25,7 @@ _MIN_GRAPH_HEIGHT: Final = FIXED_ROWS + 4
 _MIN_LIST_HEIGHT: Final = 4
 _MAX_ROWS_PER_GRAPH: Final = 5
 _MAX_TEXT_WIDTH: Final = 120
+_MAX_NOTICES: Final = 3
 _BANDS: Final = {
     Health.HEALTHY: ("●", "", QUIET, ""),
     Health.UNKNOWN: ("?", "", QUIET, RAISED),
@@ -55,6 +57,7 @@ class Choices:
     scroll:   the first visible row of a panel other than the overview's
     graph, range: how often the next one was chosen
     paused:   what is shown while the view is paused
+    demo:     injects faults; None unless this program runs the demo
     """
 
     mode: Mode = "overview"
@@ -63,6 +66,7 @@ class Choices:
     graph: int = 0
     range: int = 0
     paused: Snapshot | None = None
+    demo: DemoAccess | None = None
 
 
 def listed(shot: Snapshot) -> list[Incident | None]:
@@ -75,11 +79,21 @@ def selected_row(shot: Snapshot, choices: Choices) -> int:
     return next((row for row, one in enumerate(listed(shot)) if one and one.key == choices.selected), 0)
 
 
+def next_fault(shot: Snapshot, choices: Choices) -> tuple[str, dict[str, str]] | None:
+    """Return the name of the demo's key and the fault that it injects; None if it does nothing."""
+    if choices.demo is None or choices.paused is not None:
+        return None
+    if lost := [member.id for member in shot.members if member.is_lost]:
+        return f"Start {lost[0]}", {"fault": "start", "node": lost[0]}
+    leader = shot.health.leader
+    return None if leader is None else ("Stop the leader", {"fault": "stop", "node": leader})
+
+
 def page(shot: Snapshot, choices: Choices, notices: Sequence[str], width: int, height: int) -> list[Content]:
     """Return at most `height` lines. `choices.scroll` is limited to what there is to scroll."""
     inner = width - cells.BOX_MARGIN
     top = _headline(shot, width, is_paused=choices.paused is not None, is_tall=height >= _TALL)
-    for notice in (*notices, *filter(None, [shot.health.blind_spot])):
+    for notice in (*notices[:_MAX_NOTICES], *filter(None, [shot.health.blind_spot])):
         top += _at_most(2, line((shot.names.shorten(notice), WARNING)), width - 4, " ! ")
     if shot.members:
         room = height - len(top) - _MIN_GRAPH_HEIGHT - _MIN_LIST_HEIGHT - 4
@@ -101,6 +115,8 @@ def page(shot: Snapshot, choices: Choices, notices: Sequence[str], width: int, h
         # Without sides, which would be copied with a command.
         panels = box(title, note, rows[first:], width, room, sides=" ")
         keys += [("↑↓", "Scroll")] * bool(hidden)
+    if fault := next_fault(shot, choices):
+        keys.append(("s", fault[0]))
     keys += [("p", "Pause" if choices.paused is None else "Go live"), ("?", "Help"), ("q", "Quit")]
     return [*(top + panels)[: max(0, height - 1)], _key_bar(keys, width)]
 
@@ -164,6 +180,10 @@ def _text_panel(shot: Snapshot, choices: Choices, width: int) -> tuple[str, list
 
 
 def _key_bar(keys: Sequence[tuple[str, str]], width: int) -> Content:
+    """Return the keys. Those for which there is no room are only in the help."""
     roomy = line(*(line(" ", (f" {key} ", f"{STRONG} {RAISED}"), (f" {what} ", QUIET)) for key, what in keys))
+    for spare in ("Range", "Pause", "Events"):
+        if sum(len(f" {key} {what} ") for key, what in keys) > width:
+            keys = [(key, what) for key, what in keys if what != spare]
     tight = line(*(line(" ", (key, STRONG), (f" {what} ", QUIET)) for key, what in keys))
     return left(roomy if roomy.cell_length <= width else tight, width)

@@ -21,19 +21,22 @@ from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_desktop.core.system.command_line import is_utf_8
 from helios_desktop.core.system.terminal import unescaped
+from helios_gateway.demo.fault_client import DemoClient
 
 _JOB_SIGNALS: Final = [signal.Signals[name] for name in ("SIGTSTP", "SIGCONT") if name in signal.Signals.__members__]
 
 
-async def show_terminal_view(monitor: Monitor, err: TextIO) -> int:
+async def show_terminal_view(monitor: Monitor, err: TextIO, *, is_demo: bool = False) -> int:
     """Run `monitor` and show its cluster on the terminal of `err`, until the user quits. Returns the exit code.
 
     The view opens with the first status, or during an outage. So a first connection that fails is only a sentence.
     """
-    counters = EventCounters(monitor)
+    config, counters = monitor.config, EventCounters(monitor)
+    login = config.credentials
+    demo = DemoClient(config.address.http_url(""), login.username, login.password) if is_demo else None
     remove_listener = monitor.listen(counters.count)
     try:
-        result = await _Session(monitor, err).run()
+        result = await _Session(monitor, Choices(demo=demo), err).run()
     finally:
         remove_listener()
     if result.error is None:
@@ -46,10 +49,11 @@ async def show_terminal_view(monitor: Monitor, err: TextIO) -> int:
 class _Session:
     """The view and the questions of SSH take turns at the terminal."""
 
-    def __init__(self, monitor: Monitor, err: TextIO) -> None:
+    def __init__(self, monitor: Monitor, choices: Choices, err: TextIO) -> None:
         if monitor.config.ask is not None:
             monitor.config = replace(monitor.config, ask=partial(self._ask, monitor.config.ask))
         self._monitor = monitor
+        self._choices = choices
         self._err = err
         self._progress = ProgressLine(err)
         self._watch = Watch(monitor, self._report, self._on_connected)
@@ -97,7 +101,7 @@ class _Session:
             self._view.hidden.set()
 
     async def _show(self) -> None:
-        snapshots, choices, reason = Snapshots(self._monitor), Choices(), None
+        snapshots, is_ascii, reason = Snapshots(self._monitor), _is_ascii(self._err), None
         try:
             await self._has_news.wait()
             while reason is None:
@@ -107,7 +111,7 @@ class _Session:
                         return
                     if self._questions:
                         continue  # the lock is fair, so they are asked first
-                    view = self._view = TerminalView(snapshots, choices, self._notices, is_ascii=_is_ascii(self._err))
+                    view = self._view = TerminalView(snapshots, self._choices, self._notices, is_ascii=is_ascii)
                     with _lent_to_textual(self._err):
                         # Without the mouse, the terminal still selects text, such as a command.
                         reason = await view.run_async(mouse=False)

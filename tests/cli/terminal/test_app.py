@@ -1,0 +1,94 @@
+"""The keys of the terminal view, with Textual's test driver."""
+
+from collections.abc import Mapping
+
+from textual.geometry import Region
+
+from helios_desktop.cli.exit_codes import StopReason
+from helios_desktop.cli.terminal.app import Lines, TerminalView
+from helios_desktop.cli.terminal.page import Choices
+from helios_desktop.cli.terminal.snapshot import Snapshots
+from tests.cli.terminal.played import REAL_NAMES, PlayedMonitor, captured
+from tests.core.export.story import story
+
+
+def view_of(monitor: PlayedMonitor, choices: Choices | None = None) -> TerminalView:
+    return TerminalView(Snapshots(monitor), choices or Choices(), ["Warning: not verified."], is_ascii=False)
+
+
+def shown(view: TerminalView) -> str:
+    return "\n".join(strip.text for strip in view.query_one(Lines).render_lines(Region(0, 0, *view.size)))
+
+
+async def test_each_key_in_the_bar_has_an_effect() -> None:
+    view = view_of(PlayedMonitor(captured("slow_disk_election", 50)))
+    async with view.run_test(size=(120, 35)) as pilot:
+        assert "Warning: not verified." in shown(view)
+        for key, word in (
+            ("g", "Entries behind"),
+            ("r", "Last 15 minutes"),
+            ("enter", "Impact on writes"),
+            ("end", "move-leader"),
+            ("e", "without periodic messages"),
+            ("question_mark", "Go back."),
+            ("escape", "Incidents"),
+        ):
+            await pilot.press(key)
+            assert word in shown(view)
+        await pilot.resize_terminal(80, 24)
+        assert "q Quit" in shown(view).splitlines()[23]
+        await pilot.press("q")
+    assert view.return_value is StopReason.FINISHED
+
+
+async def test_why_shows_the_selected_incident_also_if_a_newer_one_begins() -> None:
+    played = story(400, elections=[20, 200, 380])
+    monitor = PlayedMonitor(played[:600])
+    view = view_of(monitor, choices := Choices())
+    async with view.run_test(size=(120, 35)) as pilot:
+        await pilot.press("down", "enter")
+        before = shown(view).partition("Why?")[2]
+        monitor.play(played[600:])
+        view.repaint()
+        assert shown(view).partition("Why?")[2] == before
+    incidents = Snapshots(monitor).take().incidents
+    assert (len(incidents), choices.selected) == (3, incidents[-1].key)
+
+
+async def test_pause_freezes_the_view_and_says_so() -> None:
+    monitor = PlayedMonitor(captured("leader_killed", 5))
+    view = view_of(monitor)
+    async with view.run_test(size=(120, 35)) as pilot:
+        await pilot.press("p")
+        paused = shown(view)
+        assert ("Paused" in paused, "● Live" in paused) == (True, False)
+        monitor.play(captured("leader_killed", 19, since_s=5))
+        view.repaint()
+        assert shown(view) == paused
+        await pilot.press("p")
+        assert "Unreachable" in shown(view)
+
+
+class RecordingDemo:
+    url = username = password = ""
+
+    def __init__(self) -> None:
+        self.faults: list[Mapping[str, object]] = []
+
+    async def fault(self, fault: Mapping[str, object]) -> str | None:
+        self.faults.append(fault)
+        return None
+
+
+async def test_key_of_the_demo_stops_the_leader_and_starts_it_again() -> None:
+    monitor, demo = PlayedMonitor(captured("leader_killed", 5)), RecordingDemo()
+    leader = monitor.state.health.leader
+    assert leader in REAL_NAMES.values()
+    view = view_of(monitor, Choices(demo=demo))
+    async with view.run_test(size=(80, 24)) as pilot:
+        assert "s Stop the leader" in shown(view)
+        await pilot.press("s")
+        monitor.play(captured("leader_killed", 19, since_s=5))
+        view.repaint()
+        await pilot.press("s")
+    assert demo.faults == [{"fault": "stop", "node": leader}, {"fault": "start", "node": leader}]

@@ -1,0 +1,32 @@
+"""From samples to columns of dots."""
+
+import numpy as np
+
+from helios_desktop.cli.terminal.graphs import TimeAxis, trace
+from helios_desktop.core.cluster.series import Series
+
+AXIS = TimeAxis(now_s=99, step_s=10, columns=10)
+
+
+def series_of(samples: dict[int, float], gap_before: int | None = None) -> Series:
+    series = Series()
+    for time_s, value in samples.items():
+        series.append(time_s, value, origin="", is_after_gap=time_s == gap_before)
+    return series
+
+
+def test_short_peak_is_kept() -> None:
+    found = trace(series_of({time_s: 770 if time_s == 34 else 10 for time_s in range(100)}), AXIS)
+    assert found.values.tolist() == [10, 10, 10, 770, *[10] * 6]
+    assert (found.now, found.peak) == (10, 770)
+
+
+def test_gap_and_the_time_after_the_last_sample_are_empty() -> None:
+    found = trace(series_of({5: 1, 19: 2, 31: 3, 55: 4}, gap_before=55), AXIS)
+    assert np.nan_to_num(found.values).tolist() == [1, 2, 3, 3, 0, 4, 0, 0, 0, 0]
+    assert found.now is None
+
+
+def test_samples_after_a_pause_are_ignored() -> None:
+    found = trace(series_of({95: 1, 100: 50}), AXIS)
+    assert (found.now, found.peak) == (1, 1)

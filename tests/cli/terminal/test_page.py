@@ -1,0 +1,84 @@
+"""What the terminal view shows, at each size."""
+
+import re
+
+import pytest
+
+from helios_desktop.cli.terminal.cells import as_ascii
+from helios_desktop.cli.terminal.page import Choices, Mode
+from tests.cli.terminal.played import DOMAIN, PlayedMonitor, captured, screen
+from tests.core.export.story import story
+from tests.core.sources.etcd.polled import PolledCluster
+
+MODES: tuple[Mode, ...] = ("overview", "why", "events", "help")
+
+
+@pytest.fixture(scope="module")
+def slow_disk() -> PlayedMonitor:
+    return PlayedMonitor(captured("slow_disk_election", 50))
+
+
+def row_of(text: str, word: str) -> str:
+    return next(row for row in text.splitlines() if word in row)
+
+
+def test_wide_terminal_has_all_columns_and_the_domain_once(slow_disk: PlayedMonitor) -> None:
+    text = screen(slow_disk)
+    assert "has a slow disk" in text.splitlines()[1]
+    assert re.search("NAME +ROLE +TERM +LAG +APPLIED +FSYNC P99 +QUOTA +DATABASE +VERSION", text)
+    assert text.count(DOMAIN) == 1
+    assert re.search("WAL fsync p99 +log scale", text)
+    assert row_of(text, "› ").endswith("ongoing │")
+
+
+def test_smallest_terminal_has_all_panels_with_fewer_columns(slow_disk: PlayedMonitor) -> None:
+    text = screen(slow_disk, 80, 24)
+    assert re.search("NAME +ROLE +LAG +FSYNC P99 +DATABASE +│", text)
+    assert len(re.findall("│ +(ip-\\S+|Commits) +[⠁-⣿]", text)) == 4
+    assert "Incidents" in text
+    assert "q Quit" in text
+
+
+@pytest.mark.parametrize("size", [(200, 50), (80, 24), (80, 23), (61, 19), (40, 12), (20, 5)])
+def test_each_panel_fills_any_size_and_has_an_ascii_form(slow_disk: PlayedMonitor, size: tuple[int, int]) -> None:
+    for monitor in (slow_disk, PlayedMonitor(), PlayedMonitor(story(20, elections=[10]))):
+        for mode in MODES:
+            text = screen(monitor, *size, Choices(mode))
+            assert as_ascii(text).isascii()
+            assert as_ascii(text).count("?") == text.count("?")
+
+
+def test_members_without_room_are_counted() -> None:
+    cluster = PolledCluster(9)
+    cluster.connect(*cluster.addresses)
+    cluster.run(3)
+    text = screen(PlayedMonitor(cluster.observations), 80, 24)
+    assert re.search(r"and \d more", text)
+    assert "Incidents" in text
+
+
+def test_killed_leader_comes_first_without_its_old_values() -> None:
+    text = screen(PlayedMonitor(captured("leader_killed", 19)))
+    rows = text.splitlines()
+    assert re.match(
+        r"│ ✕ ip-\S+ +Unreachable +[A-Z][a-z ]+ since [\d:]+ +│", rows[rows.index(row_of(text, "NAME")) + 1]
+    )
+
+
+def test_old_data_does_not_look_live() -> None:
+    monitor = PlayedMonitor(captured("slow_disk_election", 50))
+    monitor.late_s = 15
+    text = screen(monitor)
+    assert "? Unknown" in text
+    assert text.count("No data for") == 3
+    assert not {"Live", "ongoing", "★", "Follower"} & set(text.split())
+    assert re.search("— +[\\d.]+ /s │", row_of(text, "Commits"))
+
+
+def test_names_cannot_inject_markup_or_escapes() -> None:
+    names = {"n1": "[red]a[/]", "n2": "\\u001b[2J\\nb", "n3": "[@click=quit]漢字"}
+    monitor = PlayedMonitor(captured("leader_killed", 19, names))
+    for mode in MODES:
+        text = screen(monitor, choices=Choices(mode))
+        assert "[red]a[/]" in text
+        assert text.replace("\n", "").isprintable()
