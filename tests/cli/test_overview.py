@@ -5,9 +5,8 @@ import asyncio
 from helios_desktop.cli.overview import show_overview
 from helios_desktop.core.model.observation import Phase, tick
 from tests.cli.scripted import START_NS, STATUS, OutputStream, monitor_of, phase
-from tests.core.export.story import story
 from tests.core.sources.etcd.captures import observations
-from tests.core.sources.etcd.polled import without_metrics
+from tests.core.sources.etcd.polled import PolledCluster, without_metrics
 
 
 async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
@@ -25,14 +24,16 @@ async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
 
 
 async def test_pipe_gets_no_paragraph_only_because_the_clients_pause() -> None:
-    monitor = monitor_of(*story(90, writes_s=3))
+    cluster = PolledCluster(3)
+    for revision in range(2, 5):
+        cluster.run(40, revision=revision)
+    monitor = monitor_of(*cluster.observations)
     out = OutputStream()
     showing = asyncio.create_task(show_overview(monitor, out=out, err=OutputStream()))
     await monitor.has_played.wait()
     showing.cancel()
     await asyncio.wait({showing})
-    assert "Writes work" in out.getvalue()
-    assert "No writes for" not in out.getvalue()
+    assert out.getvalue().count("Healthy\n") == 1
 
 
 async def test_overview_says_what_is_wrong_with_a_member_that_takes_part() -> None:

@@ -14,8 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.conftest import DEADLINE_S
-
+PATIENCE_S = 60
 OPEN, CLOSE = b"\x1b[?1049h", b"\x1b[?1049l"
 PROGRAM = """
 import asyncio, signal, sys
@@ -58,7 +57,7 @@ class PseudoTerminal:
     def type_after(self, text: bytes, keys: bytes = b"") -> None:
         """Wait until a text is written after the last one, and press keys."""
         while (found := self.output.find(text, self._seen)) < 0:
-            assert select.select([self.keyboard], [], [], DEADLINE_S / 3)[0], self.output[-2000:]
+            assert select.select([self.keyboard], [], [], PATIENCE_S)[0], self.output[-2000:]
             self.output += os.read(self.keyboard, 65536)
         self._seen = found + len(text)
         os.write(self.keyboard, keys)
@@ -95,7 +94,7 @@ def test_demo_is_shown_in_ascii_without_colours_until_ctrl_c(tmp_path: Path) -> 
         terminal.type_after(b"Stop the leader", b"s")
         terminal.type_after(b"Start node", b"\x03")
         terminal.type_after(b"messages, ")
-        assert terminal.process.wait(DEADLINE_S) == 130
+        assert terminal.process.wait(PATIENCE_S) == 130
         assert terminal.output.isascii()
         assert not re.search(rb"\x1b\[(\d+;)*([34][0-8]|9\d)[;m]", terminal.output)
 
@@ -109,16 +108,27 @@ def test_question_of_ssh_gets_the_terminal_and_the_view_returns(tmp_path: Path) 
         terminal.type_after(b"Quit")
         terminal.process.terminate()
         terminal.type_after(b"answers: [12]")
-        assert terminal.process.wait(DEADLINE_S) == 143
+        assert terminal.process.wait(PATIENCE_S) == 143
         assert b"secret" not in terminal.output
+
+
+def test_whole_view_is_drawn_again_after_ctrl_z(tmp_path: Path) -> None:
+    with started(tmp_path, "scripted") as terminal:
+        terminal.type_after(b"Quit", b"\x1a")
+        os.waitpid(terminal.process.pid, os.WUNTRACED)
+        terminal.type_after(CLOSE)
+        terminal.process.send_signal(signal.SIGCONT)
+        terminal.type_after(b"Quit", b"q")
+        terminal.type_after(b"answers")
+        assert terminal.process.wait(PATIENCE_S) == 0
 
 
 @pytest.mark.parametrize(
     ("source", "keys", "sentence", "code"),
-    [("scripted", b"g", b"ZeroDivisionError", 1), ("etcd://127.0.0.1:1", b"", b"Connection refused", 3)],
+    [("scripted", b"g", b"ZeroDivisionError", 1), ("etcd", b"", b"Connection refused", 3)],
 )
 def test_error_is_a_sentence(tmp_path: Path, source: str, keys: bytes, sentence: bytes, code: int) -> None:
-    with started(tmp_path, source) as terminal:
+    with started(tmp_path, source, ETCDCTL_ENDPOINTS="http://127.0.0.1:1") as terminal:
         terminal.type_after(b"Quit" if keys else b"", keys)
         terminal.type_after(sentence)
-        assert terminal.process.wait(DEADLINE_S) == code
+        assert terminal.process.wait(PATIENCE_S) == code

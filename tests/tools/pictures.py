@@ -281,7 +281,7 @@ async def connect(window: MainWindow) -> QPixmap:
 async def terminal(window: MainWindow) -> QPixmap:
     """The same cluster in the terminal view, with the last minute."""
     assert window.view.source is not None
-    return QPixmap(await terminal_picture(window.view.source, Choices(range=-1)))
+    return QPixmap(await terminal_picture(window.view.source, Choices(range=2)))
 
 
 async def settle(window: MainWindow) -> None:

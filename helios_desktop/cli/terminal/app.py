@@ -14,7 +14,7 @@ from textual.widget import Widget
 
 from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal import cells
-from helios_desktop.cli.terminal.page import Choices, Mode, listed, next_fault, page, selected_row
+from helios_desktop.cli.terminal.page import RANGES, Choices, Mode, listed, next_fault, page, selected_row
 from helios_desktop.cli.terminal.snapshot import MAX_ROWS, Snapshot, Snapshots
 from helios_desktop.core.system.version import PROGRAM
 
@@ -102,6 +102,8 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         self.set_interval(REFRESH_S, self.repaint)
         self.run_worker(self._exit_when_hidden)
         self.begin_capture_print(self)
+        # After Ctrl-Z and `fg`, the screen is empty.
+        self.app_resume_signal.subscribe(self, lambda _view: self._lines.refresh())
 
     def on_print(self, event: events.Print) -> None:
         """Show a message of the program, such as that of an unexpected error in a background task."""
@@ -161,7 +163,7 @@ class TerminalView(App[StopReason], inherit_bindings=False):
 
     def action_next_range(self) -> None:
         """Show the next time range."""
-        self._choices.range += 1
+        self._choices.range = (self._choices.range + 1) % len(RANGES)
         self.repaint()
 
     def action_pause(self) -> None:

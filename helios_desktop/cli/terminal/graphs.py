@@ -22,6 +22,7 @@ from helios_desktop.core.model.timestamps import NS
 FIXED_ROWS: Final = 3
 """The time axis, the leaders, and the title of the members' graph."""
 _VALUE_WIDTH: Final = 10
+_PERIOD_SAMPLES: Final = 8
 _HEADROOM: Final = 4 / 3
 """Keeps the graphs of the members apart."""
 _LOG_RATIO: Final = 20
@@ -71,10 +72,12 @@ class Trace(NamedTuple):
     peak: float | None
 
 
-def member_graphs(shot: Snapshot) -> list[MemberGraph]:
-    """Return the graphs for which the source has data, the latency of the disks or the network first."""
+def member_graphs(shot: Snapshot, range_s: int) -> list[MemberGraph]:
+    """Return the graphs that have data in the range, the latency of the disks or the network first."""
     found: dict[str, dict[str, Series]] = {}
     for key, series in shot.series.items():
+        if series.last_s < shot.now_ns / NS - range_s:
+            continue
         if key.kind == "measured" and (observer := shot.state.observers.get(key.observer)) and observer.node:
             lines = found.setdefault(key.name, {})
             # A member can have had several addresses.
@@ -111,7 +114,9 @@ def trace(series: Series | None, axis: TimeAxis, *, is_mean: bool = False) -> Tr
     columns[: places[-1]] = np.where(is_joined[following], values[following], np.nan)
     filled, begins, counts = np.unique(places, return_index=True, return_counts=True)
     columns[filled] = np.add.reduceat(values, begins) / counts if is_mean else np.maximum.reduceat(values, begins)
-    is_fresh = axis.now_s - times_s[-1] <= FRESH_NS / NS
+    # A value is current until the next one is overdue.
+    period_s = np.diff(times_s[-_PERIOD_SAMPLES:]).max(initial=0) or math.inf
+    is_fresh = axis.now_s - times_s[-1] <= min(FRESH_NS / NS, 1.5 * period_s + 1)
     return Trace(columns, float(values[-1]) if is_fresh else None, float(values.max()))
 
 
@@ -197,13 +202,14 @@ def _leader_lane(shot: Snapshot, axis: TimeAxis) -> Content:
     width = axis.columns // 2
     lane = [(" ", "")] * width
     intervals = [one for one in leadership_intervals(shot.state) if one.is_known and axis.cell(one.until_ns) >= 0]
+    elections_ns = {one.since_ns for one in shot.state.leaderships if one.elected_ns is not None}
     # An outage is drawn last, so that it shows even if it is shorter than a cell.
     for interval in sorted(intervals, key=lambda one: one.leader is None):
         first, end = max(0, axis.cell(interval.since_ns)), min(width, axis.cell(interval.until_ns) + 1)
         drawn = [("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)] * (end - first)
         if interval.leader is not None and drawn:
             name = f" {shot.name_of(interval.leader, 2 * _VALUE_WIDTH)} "
-            if axis.cell(interval.since_ns) >= 0:
+            if axis.cell(interval.since_ns) >= 0 and interval.since_ns in elections_ns:
                 drawn[0] = "┃", ACCENT
             if len(name) == cells.widest([name]) <= len(drawn) - 3:
                 drawn[2 : len(name) + 2] = [(character, QUIET) for character in name]

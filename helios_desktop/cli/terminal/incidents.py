@@ -9,6 +9,7 @@ from textual.content import Content
 from helios_desktop.cli.terminal.cells import CRITICAL, FAINT, QUIET, STRONG, WARNING, left, line, spread, wrapped
 from helios_desktop.cli.terminal.snapshot import Snapshot
 from helios_desktop.core.cluster.advice import cluster_steps
+from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.incident_story import incident_story
 from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.model.event import Event, summary
@@ -23,11 +24,12 @@ _SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
 def incident_row(shot: Snapshot, incident: Incident, width: int) -> Content:
     """Return when an incident began, what happened, and for how long."""
     is_open = incident in shot.state.open_incidents
-    colour = _COLOURS.get(incident.severity, QUIET) if is_open and shot.is_live else FAINT
+    is_lasting = is_open and (shot.is_live or shot.health.level is not Health.UNKNOWN)
+    colour = _COLOURS.get(incident.severity, QUIET) if is_lasting else FAINT
     if incident.until_ns is not None:
         has_duration = "{duration}" in incident.phrases[1]
         end = duration_text(incident.until_ns - incident.since_ns) if has_duration else ""
-    elif is_open and shot.is_live:
+    elif is_lasting:
         end = "ongoing" if incident.back_ns is None else "recovering"
     else:
         end = "end unknown"

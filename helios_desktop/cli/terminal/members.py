@@ -61,7 +61,7 @@ def _database(one: _Figures) -> Part:
     if size is None:
         return UNKNOWN
     share = quota_share(one.report)
-    percent = "" if share is None else share_text(100 * share)
+    percent = "" if share is None else share_text(round(100 * share))
     return line(
         (percent, WARNING if 100 * (share or 0) > GRAPHS["quota"].high else ""), right((size_text(size), QUIET), 9)
     )
@@ -71,7 +71,7 @@ def _quota_bar(one: _Figures) -> Part:
     if (share := quota_share(one.report)) is None:
         return UNKNOWN
     filled = round(min(share, 1) * _BAR_WIDTH)
-    return line(("█" * filled, QUIET), ("░" * (_BAR_WIDTH - filled), cells.BORDER))
+    return line(("━" * filled, QUIET), ("─" * (_BAR_WIDTH - filled), cells.BORDER))
 
 
 def _uptime(one: _Figures) -> Part:
@@ -115,7 +115,10 @@ def member_rows(shot: Snapshot, width: int, max_rows: int) -> list[Content]:
     starts += (_name_and_role(shot, member, names) for member in members)
     figures = _figures(shot, members)
     columns: list[list[Part]] = []
-    room = width - starts[0].cell_length
+    # A problem that is not in the headline matters more than the last columns.
+    in_headline = shot.health.findings[0].nodes if shot.health.findings else ()
+    labels = (f"  {one.label}" for one in members if one.label and not one.is_lost and one.id not in in_headline)
+    room = width - starts[0].cell_length - cells.widest(labels)
     for heading, value, is_essential in _COLUMNS:
         column: list[Part] = [(heading, FAINT), *map(value, figures)]
         has_values = any(line(cell).plain != UNKNOWN for cell in column[1:])

@@ -17,7 +17,7 @@ from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import age_text, time_text
 from helios_desktop.core.model.incident import Incident
 
-RANGES: Final = ((300, "5 minutes"), (900, "15 minutes"), (3600, "hour"), (60, "minute"))
+RANGES: Final = ((600, "10 minutes"), (3600, "hour"), (60, "minute"), (300, "5 minutes"))
 _TALL: Final = 30
 """From this height on, the headline has a margin."""
 _MIN_GRAPH_WIDTH: Final = 60
@@ -26,6 +26,7 @@ _MIN_LIST_HEIGHT: Final = 4
 _MAX_ROWS_PER_GRAPH: Final = 5
 _MAX_TEXT_WIDTH: Final = 120
 _MAX_NOTICES: Final = 3
+_MIN_NAME_WIDTH: Final = 8
 _BANDS: Final = {
     Health.HEALTHY: ("●", "", QUIET, ""),
     Health.UNKNOWN: ("?", "", QUIET, RAISED),
@@ -55,7 +56,8 @@ class Choices:
 
     selected: the key of an incident; None for the first row
     scroll:   the first visible row of a panel other than the overview's
-    graph, range: how often the next one was chosen
+    graph:    how often the next one was chosen
+    range:    a position in `RANGES`
     paused:   what is shown while the view is paused
     demo:     injects faults; None unless this program runs the demo
     """
@@ -106,7 +108,7 @@ def page(shot: Snapshot, choices: Choices, notices: Sequence[str], width: int, h
         panels = graphs + _incidents(shot, choices, width, room - len(graphs))
         keys = [("↑↓", "Select")] * (len(listed(shot)) > 1) + [("Enter", "Why?"), ("e", "Events")]
         if graphs:
-            keys += [("g", "Graph")] * (len(member_graphs(shot)) > 1) + [("r", "Range")]
+            keys += [("g", "Graph")] * (len(member_graphs(shot, RANGES[choices.range][0])) > 1) + [("r", "Range")]
     else:
         title, rows = _text_panel(shot, choices, inner)
         hidden = max(0, len(rows) - room + 2)
@@ -127,13 +129,17 @@ def _headline(shot: Snapshot, width: int, *, is_paused: bool, is_tall: bool) -> 
     is_trouble = health.level in (Health.DEGRADED, Health.CRITICAL) and health.since_ns is not None
     age = f"  {age_text(shot.now_ns - (health.since_ns or 0))}" if is_trouble else ""
     title = line((f"{symbol} {shot.names.shorten(health.headline)}", f"{STRONG} {colour}"), (age, quiet))
-    name = left((shot.name, STRONG), min(cells.widest([shot.name]), width // 4))
-    cluster = line((f" {shot.environment} ", "bold reverse"), " ", name) if shot.environment else name
+    inner = width - 4
+    label = line((f" {shot.environment} ", "bold reverse"), " ") if shot.environment else line()
+    # The headline matters more than the name of the cluster.
+    room = max(_MIN_NAME_WIDTH, inner - title.cell_length - label.cell_length - 2)
+    cluster = line(label, left((shot.name, STRONG), min(cells.widest([shot.name]), room)))
     status = ("Paused", "bold reverse") if is_paused else ("● Live" if shot.is_live else "No data", quiet)
     clock = line(status, (f"  {time_text(shot.now_ns, None, with_zone=is_tall)}", quiet))
-    inner = width - 4
-    detail = _at_most(2, line(shot.names.shorten(health.detail)), inner - clock.cell_length - 2, "  ")
-    rows = [line()] * is_tall + [spread(title, cluster, inner), spread(detail[0], clock, inner), line(*detail[1:])]
+    detail = line(shot.names.shorten(health.detail))
+    first = wrapped(detail, inner - clock.cell_length - 4)[0]
+    rest = _at_most(2, line(detail.plain[len(first) :].lstrip()), inner, "  ")
+    rows = [line()] * is_tall + [spread(title, cluster, inner), spread(line("  ", first), clock, inner), *rest]
     return [left(line("  ", row), width).stylize_before(band) for row in rows]
 
 
@@ -149,9 +155,9 @@ def _graphs(shot: Snapshot, choices: Choices, width: int, room: int) -> list[Con
     """Return the panel of the graphs, with room left for the incidents; nothing if it does not fit."""
     if width < _MIN_GRAPH_WIDTH or room < _MIN_GRAPH_HEIGHT + _MIN_LIST_HEIGHT - 1:
         return []
-    graphs = member_graphs(shot) or [MemberGraph("No measurements of the members yet", "", {})]
+    range_s, range_name = RANGES[choices.range]
+    graphs = member_graphs(shot, range_s) or [MemberGraph("No measurements of the members", "", {})]
     graph = graphs[choices.graph % len(graphs)]
-    range_s, range_name = RANGES[choices.range % len(RANGES)]
     count, fixed = sum(one.id in graph.series for one in shot.members) + 1, FIXED_ROWS + 2
     rows_each = max(1, min(_MAX_ROWS_PER_GRAPH, (room - fixed - 2 * _MIN_LIST_HEIGHT) // max(count, 4)))
     height = max(FIXED_ROWS + 2, min(FIXED_ROWS + count * rows_each, room - _MIN_LIST_HEIGHT - 2))

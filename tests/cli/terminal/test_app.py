@@ -26,7 +26,7 @@ async def test_each_key_in_the_bar_has_an_effect() -> None:
         assert "Warning: not verified." in shown(view)
         for key, word in (
             ("g", "Entries behind"),
-            ("r", "Last 15 minutes"),
+            ("r", "Last hour"),
             ("enter", "Impact on writes"),
             ("end", "move-leader"),
             ("e", "without periodic messages"),
@@ -36,7 +36,7 @@ async def test_each_key_in_the_bar_has_an_effect() -> None:
             await pilot.press(key)
             assert word in shown(view)
         await pilot.resize_terminal(80, 24)
-        assert "q Quit" in shown(view).splitlines()[23]
+        assert "Quit" in shown(view).splitlines()[23]
         await pilot.press("q")
     assert view.return_value is StopReason.FINISHED
 
@@ -44,15 +44,17 @@ async def test_each_key_in_the_bar_has_an_effect() -> None:
 async def test_why_shows_the_selected_incident_also_if_a_newer_one_begins() -> None:
     played = story(400, elections=[20, 200, 380])
     monitor = PlayedMonitor(played[:600])
-    view = view_of(monitor, choices := Choices())
+    view = view_of(monitor)
     async with view.run_test(size=(120, 35)) as pilot:
-        await pilot.press("down", "enter")
-        before = shown(view).partition("Why?")[2]
+        await pilot.press("down", "enter")  # the first row is the present, since the health is unknown
+        newest = shown(view).partition("Why?")[2]
         monitor.play(played[600:])
         view.repaint()
-        assert shown(view).partition("Why?")[2] == before
-    incidents = Snapshots(monitor).take().incidents
-    assert (len(incidents), choices.selected) == (3, incidents[-1].key)
+        assert shown(view).partition("Why?")[2] == newest
+        await pilot.press("escape", "down", "enter")
+        assert shown(view).partition("Why?")[2] != newest
+        await pilot.press("escape", "up", "enter")
+        assert shown(view).partition("Why?")[2] == newest
 
 
 async def test_pause_freezes_the_view_and_says_so() -> None:
@@ -70,12 +72,15 @@ async def test_pause_freezes_the_view_and_says_so() -> None:
 
 
 class RecordingDemo:
+    """Keeps the faults that it is asked for."""
+
     url = username = password = ""
 
     def __init__(self) -> None:
         self.faults: list[Mapping[str, object]] = []
 
     async def fault(self, fault: Mapping[str, object]) -> str | None:
+        """Accept the fault."""
         self.faults.append(fault)
         return None
 

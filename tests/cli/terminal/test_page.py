@@ -25,7 +25,7 @@ def row_of(text: str, word: str) -> str:
 def test_wide_terminal_has_all_columns_and_the_domain_once(slow_disk: PlayedMonitor) -> None:
     text = screen(slow_disk)
     assert "has a slow disk" in text.splitlines()[1]
-    assert re.search("NAME +ROLE +TERM +LAG +APPLIED +FSYNC P99 +QUOTA +DATABASE +VERSION", text)
+    assert re.search("NAME +ROLE +TERM +LAG +APPLIED +FSYNC P99 +QUOTA +DATABASE +UPTIME +VERSION", text)
     assert text.count(DOMAIN) == 1
     assert re.search("WAL fsync p99 +log scale", text)
     assert row_of(text, "› ").endswith("ongoing │")
@@ -33,10 +33,10 @@ def test_wide_terminal_has_all_columns_and_the_domain_once(slow_disk: PlayedMoni
 
 def test_smallest_terminal_has_all_panels_with_fewer_columns(slow_disk: PlayedMonitor) -> None:
     text = screen(slow_disk, 80, 24)
-    assert re.search("NAME +ROLE +LAG +FSYNC P99 +DATABASE +│", text)
+    assert re.search("NAME +ROLE +LAG +FSYNC P99 +DATABASE +UPTIME +│", text)
     assert len(re.findall("│ +(ip-\\S+|Commits) +[⠁-⣿]", text)) == 4
     assert "Incidents" in text
-    assert "q Quit" in text
+    assert "Quit" in text
 
 
 @pytest.mark.parametrize("size", [(200, 50), (80, 24), (80, 23), (61, 19), (40, 12), (20, 5)])
@@ -49,8 +49,9 @@ def test_each_panel_fills_any_size_and_has_an_ascii_form(slow_disk: PlayedMonito
 
 
 def test_members_without_room_are_counted() -> None:
-    cluster = PolledCluster(9)
-    cluster.connect(*cluster.addresses)
+    cluster = PolledCluster(3)
+    cluster.members += [{"ID": str(number), "name": f"m{number}"} for number in range(4, 10)]
+    cluster.connect(*cluster.responding)
     cluster.run(3)
     text = screen(PlayedMonitor(cluster.observations), 80, 24)
     assert re.search(r"and \d more", text)
