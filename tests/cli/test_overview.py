@@ -26,7 +26,7 @@ async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
 async def test_pipe_gets_no_paragraph_only_because_the_clients_pause() -> None:
     cluster = PolledCluster(3)
     for revision in range(2, 5):
-        cluster.run(40, revision=revision)
+        cluster.run(10, revision=str(revision))
     monitor = monitor_of(*cluster.observations)
     out = OutputStream()
     showing = asyncio.create_task(show_overview(monitor, out=out, err=OutputStream()))

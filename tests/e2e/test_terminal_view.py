@@ -125,10 +125,10 @@ def test_whole_view_is_drawn_again_after_ctrl_z(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize(
     ("source", "keys", "sentence", "code"),
-    [("scripted", b"g", b"ZeroDivisionError", 1), ("etcd", b"", b"Connection refused", 3)],
+    [("scripted", b"g", b"ZeroDivisionError", 1), ("http://127.0.0.1:1", b"", b"Connection refused", 3)],
 )
 def test_error_is_a_sentence(tmp_path: Path, source: str, keys: bytes, sentence: bytes, code: int) -> None:
-    with started(tmp_path, source, ETCDCTL_ENDPOINTS="http://127.0.0.1:1") as terminal:
+    with started(tmp_path, source, HELIOS_TOKEN="token") as terminal:
         terminal.type_after(b"Quit" if keys else b"", keys)
         terminal.type_after(sentence)
         assert terminal.process.wait(PATIENCE_S) == code

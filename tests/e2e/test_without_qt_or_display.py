@@ -96,9 +96,9 @@ def test_misspelled_command_without_display_suggests_the_command(tmp_path: Path)
 
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
 def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: Path) -> None:
-    endpoint = {"ETCDCTL_ENDPOINTS": "http://127.0.0.1:1"}
+    endpoint = {"ETCDCTL_ENDPOINTS": "http://no-such-host.invalid:1", "RES_OPTIONS": "timeout:1 attempts:1"}
     code, _, err = run(["-m", "helios_desktop", "etcd"], endpoint, tmp_path)
-    assert (code, "Connection refused" in err) == (3, True)
+    assert (code, "no-such-host" in err) == (3, True)
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11")

@@ -14,8 +14,8 @@ from textual.widget import Widget
 
 from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal import cells
+from helios_desktop.cli.terminal.moment import MAX_ROWS, Moment, Moments
 from helios_desktop.cli.terminal.page import RANGES, Choices, Mode, listed, next_fault, page, selected_row
-from helios_desktop.cli.terminal.snapshot import MAX_ROWS, Snapshot, Snapshots
 from helios_desktop.core.system.version import PROGRAM
 
 REFRESH_S: Final = 1.0
@@ -78,16 +78,16 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         Binding("ctrl+z", "suspend_process"),
     ]
 
-    def __init__(self, snapshots: Snapshots, choices: Choices, notices: list[str], *, is_ascii: bool) -> None:
+    def __init__(self, moments: Moments, choices: Choices, notices: list[str], *, is_ascii: bool) -> None:
         # With `ansi_color`, NO_COLOR removes the colours, and does not turn them into shades of grey.
         super().__init__(ansi_color=True)
         self.hidden = asyncio.Event()
         self.error: Exception | None = None
-        self._snapshots = snapshots
+        self._moments = moments
         self._choices = choices
         self._notices = notices
         self._lines = Lines(is_ascii=is_ascii)
-        self._shown: Snapshot = choices.paused or snapshots.take()
+        self._shown: Moment = choices.paused or moments.take()
 
     def compose(self) -> ComposeResult:
         """Yield the only widget."""
@@ -125,7 +125,7 @@ class TerminalView(App[StopReason], inherit_bindings=False):
 
     def repaint(self) -> None:
         """Show the present, unless the view is paused."""
-        present = self._snapshots.take()  # also while paused, or the log could drop an incident meanwhile
+        present = self._moments.take()  # also while paused, or the log could drop an incident meanwhile
         self._shown = self._choices.paused or present
         self._draw(*self.size)
 

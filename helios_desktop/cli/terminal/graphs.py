@@ -11,7 +11,7 @@ from textual.content import Content
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, WARNING, Part, left, line, right
 from helios_desktop.cli.terminal.members import FRESH_NS, name_width
-from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.role_history import leadership_intervals
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import Array, Series
@@ -72,13 +72,13 @@ class Trace(NamedTuple):
     peak: float | None
 
 
-def member_graphs(shot: Snapshot, range_s: int) -> list[MemberGraph]:
+def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
     """Return the graphs that have data in the range, the latency of the disks or the network first."""
     found: dict[str, dict[str, Series]] = {}
-    for key, series in shot.series.items():
-        if series.last_s < shot.now_ns / NS - range_s:
+    for key, series in moment.series.items():
+        if series.last_s < moment.now_ns / NS - range_s:
             continue
-        if key.kind == "measured" and (observer := shot.state.observers.get(key.observer)) and observer.node:
+        if key.kind == "measured" and (observer := moment.state.observers.get(key.observer)) and observer.node:
             lines = found.setdefault(key.name, {})
             # A member can have had several addresses.
             lines[observer.node] = max(lines.get(observer.node, series), series, key=lambda one: one.last_s)
@@ -120,15 +120,15 @@ def trace(series: Series | None, axis: TimeAxis, *, is_mean: bool = False) -> Tr
     return Trace(columns, float(values[-1]) if is_fresh else None, float(values.max()))
 
 
-def graph_rows(shot: Snapshot, graph: MemberGraph, range_s: int, width: int, height: int) -> list[Content]:
+def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, height: int) -> list[Content]:
     """Return at most `height` rows, which is at least `FIXED_ROWS` + 2: the leaders, one graph, and the commits."""
-    label_width = max(name_width(shot, width) + 2, len("Commits")) + 1
+    label_width = max(name_width(moment, width) + 2, len("Commits")) + 1
     plot_width = width - label_width - 2 * _VALUE_WIDTH
-    axis = TimeAxis(shot.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
-    members = [one for one in shot.members if one.id in graph.series]
+    axis = TimeAxis(moment.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
+    members = [one for one in moment.members if one.id in graph.series]
     shown = members[: height - FIXED_ROWS - 1]
     rows_each = (height - FIXED_ROWS) // (len(shown) + 1)
-    colours = member_colours([*shot.state.nodes, *shot.state.role_spans])
+    colours = member_colours([*moment.state.nodes, *moment.state.role_spans])
     traces = [trace(graph.series[one.id], axis) for one in shown]
     scale, is_log = _scale(traces, graph.unit)
     notes = ["log scale"] * is_log + [f"{len(shown)} of {len(members)} members"] * (len(shown) < len(members))
@@ -145,18 +145,18 @@ def graph_rows(shot: Snapshot, graph: MemberGraph, range_s: int, width: int, hei
     headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("NOW", "PEAK"))
     rows = [
         line(" " * label_width, (_tick_labels(axis), FAINT), *headings),
-        line(left(("Leader", QUIET), label_width), _leader_lane(shot, axis), _leader_now(shot)),
+        line(left(("Leader", QUIET), label_width), _leader_lane(moment, axis), _leader_now(moment)),
         line((graph.title, QUIET), (f"  {', '.join(notes)}", FAINT)),
     ]
     for member, one in zip(shown, traces, strict=True):
         colour = colours[member.id].dark
-        label = f"  {shot.name_of(member.id, label_width - 3)}", colour
-        rows += plot(label, one, scale(one.values), colour, graph, is_live=shot.is_live and not member.is_lost)
+        label = f"  {moment.name_of(member.id, label_width - 3)}", colour
+        rows += plot(label, one, scale(one.values), colour, graph, is_live=moment.is_live and not member.is_lost)
     # The series of the leader comes first. The highest rate of a column would hide that writes stopped.
-    rates = next((series for key, series in shot.series.items() if key.kind == "commit_rate"), None)
+    rates = next((series for key, series in moment.series.items() if key.kind == "commit_rate"), None)
     commits = trace(rates, axis, is_mean=True)
     shares = commits.values / (commits.peak or 1)
-    return rows + plot(("Commits", QUIET), commits, shares, QUIET, MemberGraph("", "/s", {}), is_live=shot.is_live)
+    return rows + plot(("Commits", QUIET), commits, shares, QUIET, MemberGraph("", "/s", {}), is_live=moment.is_live)
 
 
 def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array], bool]:
@@ -197,18 +197,18 @@ def _tick_labels(axis: TimeAxis) -> str:
     return text.ljust(width)
 
 
-def _leader_lane(shot: Snapshot, axis: TimeAxis) -> Content:
+def _leader_lane(moment: Moment, axis: TimeAxis) -> Content:
     """Return a line for each leader, with its name if that fits; crosses without a leader; nothing if it is unknown."""
     width = axis.columns // 2
     lane = [(" ", "")] * width
-    intervals = [one for one in leadership_intervals(shot.state) if one.is_known and axis.cell(one.until_ns) >= 0]
-    elections_ns = {one.since_ns for one in shot.state.leaderships if one.elected_ns is not None}
+    intervals = [one for one in leadership_intervals(moment.state) if one.is_known and axis.cell(one.until_ns) >= 0]
+    elections_ns = {one.since_ns for one in moment.state.leaderships if one.elected_ns is not None}
     # An outage is drawn last, so that it shows even if it is shorter than a cell.
     for interval in sorted(intervals, key=lambda one: one.leader is None):
         first, end = max(0, axis.cell(interval.since_ns)), min(width, axis.cell(interval.until_ns) + 1)
         drawn = [("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)] * (end - first)
         if interval.leader is not None and drawn:
-            name = f" {shot.name_of(interval.leader, 2 * _VALUE_WIDTH)} "
+            name = f" {moment.name_of(interval.leader, 2 * _VALUE_WIDTH)} "
             if axis.cell(interval.since_ns) >= 0 and interval.since_ns in elections_ns:
                 drawn[0] = "┃", ACCENT
             if len(name) == cells.widest([name]) <= len(drawn) - 3:
@@ -217,9 +217,9 @@ def _leader_lane(shot: Snapshot, axis: TimeAxis) -> Content:
     return _runs([character for character, _style in lane], [style for _character, style in lane])
 
 
-def _leader_now(shot: Snapshot) -> Content:
-    health = shot.health
+def _leader_now(moment: Moment) -> Content:
+    health = moment.health
     if health.leader is None:
         return right(("None", CRITICAL) if health.has_leader is False else ("Unknown", FAINT), _VALUE_WIDTH)
-    name = f" {shot.name_of(health.leader, 2 * _VALUE_WIDTH - 1)}"
+    name = f" {moment.name_of(health.leader, 2 * _VALUE_WIDTH - 1)}"
     return right(name, max(_VALUE_WIDTH, cells.widest([name])))

@@ -7,7 +7,7 @@ from typing import Final
 from textual.content import Content
 
 from helios_desktop.cli.terminal.cells import CRITICAL, FAINT, QUIET, STRONG, WARNING, left, line, spread, wrapped
-from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.advice import cluster_steps
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.incident_story import incident_story
@@ -21,10 +21,10 @@ _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}
 _SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
 
 
-def incident_row(shot: Snapshot, incident: Incident, width: int) -> Content:
+def incident_row(moment: Moment, incident: Incident, width: int) -> Content:
     """Return when an incident began, what happened, and for how long."""
-    is_open = incident in shot.state.open_incidents
-    is_lasting = is_open and (shot.is_live or shot.health.level is not Health.UNKNOWN)
+    is_open = incident in moment.state.open_incidents
+    is_lasting = is_open and (moment.is_live or moment.health.level is not Health.UNKNOWN)
     colour = _COLOURS.get(incident.severity, QUIET) if is_lasting else FAINT
     if incident.until_ns is not None:
         has_duration = "{duration}" in incident.phrases[1]
@@ -33,47 +33,47 @@ def incident_row(shot: Snapshot, incident: Incident, width: int) -> Content:
         end = "ongoing" if incident.back_ns is None else "recovering"
     else:
         end = "end unknown"
-    what, _separator, more = shot.names.shorten(incident.sentence).partition("; ")
+    what, _separator, more = moment.names.shorten(incident.sentence).partition("; ")
     text = line((what, STRONG if is_open else ""), (more and f"; {more}", QUIET))
     sign = f" {SEVERITY_SIGNS[incident.severity]} ", colour
-    return spread(line(_time(shot, incident.since_ns), sign, text), (end, colour), width)
+    return spread(line(_time(moment, incident.since_ns), sign, text), (end, colour), width)
 
 
-def event_row(shot: Snapshot, event: Event, width: int) -> Content:
+def event_row(moment: Moment, event: Event, width: int) -> Content:
     """Return when an event happened, to which member, and its summary."""
     sign = f" {SEVERITY_SIGNS[event.severity]} ", _COLOURS.get(event.severity, FAINT)
-    text, name = shot.names.shorten(summary(event)), shot.names.of(event.node or event.observer)
-    return left(line(_time(shot, event.at_ns), sign, ("" if name in text else f"{name}: ", QUIET), text), width)
+    text, name = moment.names.shorten(summary(event)), moment.names.of(event.node or event.observer)
+    return left(line(_time(moment, event.at_ns), sign, ("" if name in text else f"{name}: ", QUIET), text), width)
 
 
-def _time(shot: Snapshot, at_ns: int) -> tuple[str, str]:
-    is_today = date_text(at_ns, None) == date_text(shot.now_ns, None)
+def _time(moment: Moment, at_ns: int) -> tuple[str, str]:
+    is_today = date_text(at_ns, None) == date_text(moment.now_ns, None)
     return time_text(at_ns, None) if is_today else minute_text(at_ns, None, with_day=True), QUIET
 
 
-def why_rows(shot: Snapshot, incident: Incident | None, width: int) -> list[Content]:
+def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Content]:
     """Return the story of an incident, or for None the reasons for the present health."""
 
     def statement(what: str, more: str = "", indent: str = "") -> list[Content]:
-        text = line(shot.names.shorten(what), (shot.names.shorten(f" {more}".rstrip()), QUIET))
+        text = line(moment.names.shorten(what), (moment.names.shorten(f" {more}".rstrip()), QUIET))
         return wrapped(text, width, (indent, FAINT))
 
     def advice(steps: Sequence[Step]) -> list[list[Content]]:
         return [[*statement(step.what, step.why, "- "), *_command_rows(step.command, width)] for step in steps]
 
     if incident is None:
-        health = shot.health
+        health = moment.health
         reasons = [one.text for one in health.reasons] + [health.blind_spot] * bool(health.blind_spot)
         return [
-            *wrapped(line((shot.names.shorten(health.headline), STRONG)), width),
+            *wrapped(line((moment.names.shorten(health.headline), STRONG)), width),
             *statement(health.detail),
             *_section("Evidence", (statement(text, indent="- ") for text in reasons)),
-            *_section("What to do", advice(cluster_steps(shot.state, lambda at_ns: time_text(at_ns, None)))),
+            *_section("What to do", advice(cluster_steps(moment.state, lambda at_ns: time_text(at_ns, None)))),
         ]
-    story = incident_story(incident, shot.state, None)
+    story = incident_story(incident, moment.state, None)
     marks = (statement(one.what, one.more, f"{time_text(one.at_ns, None)}  ") for one in story.marks)
     return [
-        *wrapped(line((shot.names.shorten(story.title), STRONG), (f" {story.duration}", QUIET)), width),
+        *wrapped(line((moment.names.shorten(story.title), STRONG), (f" {story.duration}", QUIET)), width),
         *wrapped(line((story.period, QUIET)), width),
         *([line(), *statement(story.why)] if story.why else []),
         *_section("Impact on writes", [statement(*story.impact)] if story.impact.what else []),

@@ -8,7 +8,7 @@ from textual.content import Content
 
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, STRONG, WARNING, Part, left, line, right
-from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.health import MemberHealth
 from helios_desktop.core.cluster.measured import quota_share
 from helios_desktop.core.cluster.rules import GRAPHS
@@ -102,21 +102,21 @@ _COLUMNS: Final[tuple[tuple[str, Callable[[_Figures], Part], bool], ...]] = (
 """The heading, the value, and whether a narrow terminal has the column."""
 
 
-def name_width(shot: Snapshot, width: int) -> int:
+def name_width(moment: Moment, width: int) -> int:
     """Return the number of cells for the name of a member, in a panel with this width."""
-    return min(max(cells.widest(map(shot.names.of, shot.state.nodes)), len("NAME")), width // 4)
+    return min(max(cells.widest(map(moment.names.of, moment.state.nodes)), len("NAME")), width // 4)
 
 
-def member_rows(shot: Snapshot, width: int, max_rows: int) -> list[Content]:
+def member_rows(moment: Moment, width: int, max_rows: int) -> list[Content]:
     """Return the headings, and a row per member. If these are more than `max_rows`, the last one counts the rest."""
-    members = shot.members if len(shot.members) <= max_rows else shot.members[: max_rows - 1]
-    names = name_width(shot, width)
+    members = moment.members if len(moment.members) <= max_rows else moment.members[: max_rows - 1]
+    names = name_width(moment, width)
     starts = [line("  ", left(("NAME", FAINT), names), "  ", left(("ROLE", FAINT), 11))]
-    starts += (_name_and_role(shot, member, names) for member in members)
-    figures = _figures(shot, members)
+    starts += (_name_and_role(moment, member, names) for member in members)
+    figures = _figures(moment, members)
     columns: list[list[Part]] = []
     # A problem that is not in the headline matters more than the last columns.
-    in_headline = shot.health.findings[0].nodes if shot.health.findings else ()
+    in_headline = moment.health.findings[0].nodes if moment.health.findings else ()
     labels = (f"  {one.label}" for one in members if one.label and not one.is_lost and one.id not in in_headline)
     room = width - starts[0].cell_length - cells.widest(labels)
     for heading, value, is_essential in _COLUMNS:
@@ -129,48 +129,48 @@ def member_rows(shot: Snapshot, width: int, max_rows: int) -> list[Content]:
     widths = [cells.widest(column) + gap for column in columns]
     values = [line(*map(right, (column[row] for column in columns), widths)) for row in range(len(starts))]
     for row, member in enumerate(members, 1):
-        if absence := _absence(shot, member):
+        if absence := _absence(moment, member):
             values[row] = line("  ", (absence, CRITICAL if member.is_lost else FAINT))
         elif member.label and cells.widest([member.label]) + 2 <= width - starts[0].cell_length - sum(widths):
-            values[row] = line(values[row], "  ", (member.label, WARNING if shot.has_problem(member) else QUIET))
-    rest = len(shot.members) - len(members)
+            values[row] = line(values[row], "  ", (member.label, WARNING if moment.has_problem(member) else QUIET))
+    rest = len(moment.members) - len(members)
     return [*map(line, starts, values), *([line((f"  and {rest} more", FAINT))] if rest else [])]
 
 
-def _figures(shot: Snapshot, members: list[MemberHealth]) -> list[_Figures]:
-    observers, found = observers_by_node(shot.state.observers.values()), []
+def _figures(moment: Moment, members: list[MemberHealth]) -> list[_Figures]:
+    observers, found = observers_by_node(moment.state.observers.values()), []
     for member in members:
-        node, report = shot.state.nodes[member.id], MemberReport()
-        is_measured = shot.is_live and shot.now_ns - (node.latency_ns or 0) <= FRESH_NS
-        if node.is_stale or not shot.is_live or member.id not in observers:
+        node, report = moment.state.nodes[member.id], MemberReport()
+        is_measured = moment.is_live and moment.now_ns - (node.latency_ns or 0) <= FRESH_NS
+        if node.is_stale or not moment.is_live or member.id not in observers:
             # The leader can still report on a member whose own server does not.
-            lag = node.lag if shot.is_live and shot.now_ns - (node.lag_ns or 0) <= FRESH_NS else None
+            lag = node.lag if moment.is_live and moment.now_ns - (node.lag_ns or 0) <= FRESH_NS else None
             node = NodeState(node.id, lag=lag, latency=node.latency)
         else:
             report = observers[member.id].report
-        if report.measurements and shot.now_ns - report.measurements[-1].at_ns > FRESH_NS:
+        if report.measurements and moment.now_ns - report.measurements[-1].at_ns > FRESH_NS:
             report = replace(report, measurements=())
-        found.append(_Figures(node if is_measured else replace(node, latency=None), report, shot.now_ns))
+        found.append(_Figures(node if is_measured else replace(node, latency=None), report, moment.now_ns))
     return found
 
 
-def _name_and_role(shot: Snapshot, member: MemberHealth, width: int) -> Content:
+def _name_and_role(moment: Moment, member: MemberHealth, width: int) -> Content:
     symbol, word = _SYMBOLS.get(member.role, "●"), member.role.value
     colour = symbol_colour = ACCENT if member.role is Role.LEADER else QUIET
     if member.is_lost:
         symbol, word, colour, symbol_colour = "✕", member.reachability.value, CRITICAL, CRITICAL
-    elif shot.has_problem(member):
+    elif moment.has_problem(member):
         symbol, symbol_colour = "▲", WARNING
-    name = left((shot.name_of(member.id, width), STRONG), width)
+    name = left((moment.name_of(member.id, width), STRONG), width)
     return line((symbol, symbol_colour), " ", name, "  ", left((word.capitalize(), colour), 11))
 
 
-def _absence(shot: Snapshot, member: MemberHealth) -> str:
+def _absence(moment: Moment, member: MemberHealth) -> str:
     """Return what replaces the values of a member that is lost, or about which nothing is known; otherwise ""."""
-    node = shot.state.nodes[member.id]
+    node = moment.state.nodes[member.id]
     if member.is_lost:
         cause = "Not taking part" if member.label.lower() in ("", member.reachability.value) else member.label
         return cause if member.since_ns is None else f"{cause} since {time_text(member.since_ns, None)}"
-    if member.role is Role.UNKNOWN and (node.is_stale or not shot.is_live):
-        return "No data" if node.reported_ns is None else f"No data for {age_text(shot.now_ns - node.reported_ns)}"
+    if member.role is Role.UNKNOWN and (node.is_stale or not moment.is_live):
+        return "No data" if node.reported_ns is None else f"No data for {age_text(moment.now_ns - node.reported_ns)}"
     return ""

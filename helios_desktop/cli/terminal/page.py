@@ -11,7 +11,7 @@ from helios_desktop.cli.terminal.cells import FAINT, QUIET, RAISED, STRONG, WARN
 from helios_desktop.cli.terminal.graphs import FIXED_ROWS, MemberGraph, graph_rows, member_graphs
 from helios_desktop.cli.terminal.incidents import event_row, incident_row, why_rows
 from helios_desktop.cli.terminal.members import member_rows
-from helios_desktop.cli.terminal.snapshot import Snapshot
+from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import age_text, time_text
@@ -67,76 +67,82 @@ class Choices:
     scroll: int = 0
     graph: int = 0
     range: int = 0
-    paused: Snapshot | None = None
+    paused: Moment | None = None
     demo: DemoAccess | None = None
 
 
-def listed(shot: Snapshot) -> list[Incident | None]:
+def listed(moment: Moment) -> list[Incident | None]:
     """Return the rows of the list. None stands for the present, if no incident can explain it."""
-    return [None, *shot.incidents] if shot.health.level is Health.UNKNOWN or not shot.incidents else [*shot.incidents]
+    return (
+        [None, *moment.incidents]
+        if moment.health.level is Health.UNKNOWN or not moment.incidents
+        else [*moment.incidents]
+    )
 
 
-def selected_row(shot: Snapshot, choices: Choices) -> int:
+def selected_row(moment: Moment, choices: Choices) -> int:
     """Return the position of the selection in `listed`."""
-    return next((row for row, one in enumerate(listed(shot)) if one and one.key == choices.selected), 0)
+    return next((row for row, one in enumerate(listed(moment)) if one and one.key == choices.selected), 0)
 
 
-def next_fault(shot: Snapshot, choices: Choices) -> tuple[str, dict[str, str]] | None:
+def next_fault(moment: Moment, choices: Choices) -> tuple[str, dict[str, str]] | None:
     """Return the name of the demo's key and the fault that it injects; None if it does nothing."""
     if choices.demo is None or choices.paused is not None:
         return None
-    if lost := [member.id for member in shot.members if member.is_lost]:
+    if lost := [member.id for member in moment.members if member.is_lost]:
         return f"Start {lost[0]}", {"fault": "start", "node": lost[0]}
-    leader = shot.health.leader
+    leader = moment.health.leader
     return None if leader is None else ("Stop the leader", {"fault": "stop", "node": leader})
 
 
-def page(shot: Snapshot, choices: Choices, notices: Sequence[str], width: int, height: int) -> list[Content]:
+def page(moment: Moment, choices: Choices, notices: Sequence[str], width: int, height: int) -> list[Content]:
     """Return at most `height` lines. `choices.scroll` is limited to what there is to scroll."""
     inner = width - cells.BOX_MARGIN
-    top = _headline(shot, width, is_paused=choices.paused is not None, is_tall=height >= _TALL)
-    for notice in (*notices[:_MAX_NOTICES], *filter(None, [shot.health.blind_spot])):
-        top += _at_most(2, line((shot.names.shorten(notice), WARNING)), width - 4, " ! ")
-    if shot.members:
+    top = _headline(moment, width, is_paused=choices.paused is not None, is_tall=height >= _TALL)
+    for notice in (*notices[:_MAX_NOTICES], *filter(None, [moment.health.blind_spot])):
+        # The sentence about an outage at the start begins like the headline's detail.
+        text = moment.names.shorten(notice.removeprefix(f"{moment.health.detail} "))
+        top += _at_most(2, line((text, WARNING)), width - 4, " ! ")
+    if moment.members:
         room = height - len(top) - _MIN_GRAPH_HEIGHT - _MIN_LIST_HEIGHT - 4
-        members = member_rows(shot, inner, max(3, room))
-        top += box("Members", shot.names.label, members, width, len(members) + 2)
+        members = member_rows(moment, inner, max(3, room))
+        top += box("Members", moment.names.label, members, width, len(members) + 2)
     room = max(3, height - len(top) - 1)
     keys = [("Esc", "Back")]
     if choices.mode == "overview":
-        graphs = _graphs(shot, choices, width, room)
-        panels = graphs + _incidents(shot, choices, width, room - len(graphs))
-        keys = [("↑↓", "Select")] * (len(listed(shot)) > 1) + [("Enter", "Why?"), ("e", "Events")]
+        graphs = _graphs(moment, choices, width, room)
+        panels = graphs + _incidents(moment, choices, width, room - len(graphs))
+        keys = [("↑↓", "Select")] * (len(listed(moment)) > 1) + [("Enter", "Why?"), ("e", "Events")]
         if graphs:
-            keys += [("g", "Graph")] * (len(member_graphs(shot, RANGES[choices.range][0])) > 1) + [("r", "Range")]
+            keys += [("g", "Graph")] * (len(member_graphs(moment, RANGES[choices.range][0])) > 1) + [("r", "Range")]
     else:
-        title, rows = _text_panel(shot, choices, inner)
+        title, rows = _text_panel(moment, choices, inner)
         hidden = max(0, len(rows) - room + 2)
         first = choices.scroll = max(0, min(choices.scroll, hidden))
         note = f"lines {first + 1} to {first + room - 2} of {len(rows)}" if hidden else ""
         # Without sides, which would be copied with a command.
         panels = box(title, note, rows[first:], width, room, sides=" ")
         keys += [("↑↓", "Scroll")] * bool(hidden)
-    if fault := next_fault(shot, choices):
+    if fault := next_fault(moment, choices):
         keys.append(("s", fault[0]))
     keys += [("p", "Pause" if choices.paused is None else "Go live"), ("?", "Help"), ("q", "Quit")]
     return [*(top + panels)[: max(0, height - 1)], _key_bar(keys, width)]
 
 
-def _headline(shot: Snapshot, width: int, *, is_paused: bool, is_tall: bool) -> list[Content]:
-    health = shot.health
+def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> list[Content]:
+    health = moment.health
     symbol, colour, quiet, band = _BANDS[health.level]
     is_trouble = health.level in (Health.DEGRADED, Health.CRITICAL) and health.since_ns is not None
-    age = f"  {age_text(shot.now_ns - (health.since_ns or 0))}" if is_trouble else ""
-    title = line((f"{symbol} {shot.names.shorten(health.headline)}", f"{STRONG} {colour}"), (age, quiet))
+    age = f"  {age_text(moment.now_ns - (health.since_ns or 0))}" if is_trouble else ""
+    title = line((f"{symbol} {moment.names.shorten(health.headline)}", f"{STRONG} {colour}"), (age, quiet))
     inner = width - 4
-    label = line((f" {shot.environment} ", "bold reverse"), " ") if shot.environment else line()
+    label = line((f" {moment.environment} ", "bold reverse"), " ") if moment.environment else line()
     # The headline matters more than the name of the cluster.
     room = max(_MIN_NAME_WIDTH, inner - title.cell_length - label.cell_length - 2)
-    cluster = line(label, left((shot.name, STRONG), min(cells.widest([shot.name]), room)))
-    status = ("Paused", "bold reverse") if is_paused else ("● Live" if shot.is_live else "No data", quiet)
-    clock = line(status, (f"  {time_text(shot.now_ns, None, with_zone=is_tall)}", quiet))
-    detail = line(shot.names.shorten(health.detail))
+    cluster = line(label, left((moment.name, STRONG), min(cells.widest([moment.name]), room)))
+    status = ("Paused", "bold reverse") if is_paused else ("● Live" if moment.is_live else "No data", quiet)
+    clock = line(status, (f"  {time_text(moment.now_ns, None, with_zone=is_tall)}", quiet))
+    detail = line(moment.names.shorten(health.detail))
     first = wrapped(detail, inner - clock.cell_length - 4)[0]
     rest = _at_most(2, line(detail.plain[len(first) :].lstrip()), inner, "  ")
     rows = [line()] * is_tall + [spread(title, cluster, inner), spread(line("  ", first), clock, inner), *rest]
@@ -151,36 +157,36 @@ def _at_most(count: int, text: Content, width: int, indent: str) -> list[Content
     return rows
 
 
-def _graphs(shot: Snapshot, choices: Choices, width: int, room: int) -> list[Content]:
+def _graphs(moment: Moment, choices: Choices, width: int, room: int) -> list[Content]:
     """Return the panel of the graphs, with room left for the incidents; nothing if it does not fit."""
     if width < _MIN_GRAPH_WIDTH or room < _MIN_GRAPH_HEIGHT + _MIN_LIST_HEIGHT - 1:
         return []
     range_s, range_name = RANGES[choices.range]
-    graphs = member_graphs(shot, range_s) or [MemberGraph("No measurements of the members", "", {})]
+    graphs = member_graphs(moment, range_s) or [MemberGraph("No measurements of the members", "", {})]
     graph = graphs[choices.graph % len(graphs)]
-    count, fixed = sum(one.id in graph.series for one in shot.members) + 1, FIXED_ROWS + 2
+    count, fixed = sum(one.id in graph.series for one in moment.members) + 1, FIXED_ROWS + 2
     rows_each = max(1, min(_MAX_ROWS_PER_GRAPH, (room - fixed - 2 * _MIN_LIST_HEIGHT) // max(count, 4)))
     height = max(FIXED_ROWS + 2, min(FIXED_ROWS + count * rows_each, room - _MIN_LIST_HEIGHT - 2))
-    rows = graph_rows(shot, graph, range_s, width - cells.BOX_MARGIN, height)
+    rows = graph_rows(moment, graph, range_s, width - cells.BOX_MARGIN, height)
     return box(f"Last {range_name}", "", rows, width, len(rows) + 2)
 
 
-def _incidents(shot: Snapshot, choices: Choices, width: int, height: int) -> list[Content]:
-    selected, inner, rows = selected_row(shot, choices), width - cells.BOX_MARGIN - 2, []
+def _incidents(moment: Moment, choices: Choices, width: int, height: int) -> list[Content]:
+    selected, inner, rows = selected_row(moment, choices), width - cells.BOX_MARGIN - 2, []
     first = max(0, selected - height + 3)
-    present = "The health is unknown." if shot.health.level is Health.UNKNOWN else "No incident was seen so far."
-    for number, incident in enumerate(listed(shot)[first : first + height - 2], first):
-        row = left((present, QUIET), inner) if incident is None else incident_row(shot, incident, inner)
+    present = "The health is unknown." if moment.health.level is Health.UNKNOWN else "No incident was seen so far."
+    for number, incident in enumerate(listed(moment)[first : first + height - 2], first):
+        row = left((present, QUIET), inner) if incident is None else incident_row(moment, incident, inner)
         rows.append(line("› ", row).stylize_before(RAISED) if number == selected else line("  ", row))
-    return box("Incidents", str(len(shot.incidents) or ""), rows, width, height)
+    return box("Incidents", str(len(moment.incidents) or ""), rows, width, height)
 
 
-def _text_panel(shot: Snapshot, choices: Choices, width: int) -> tuple[str, list[Content]]:
+def _text_panel(moment: Moment, choices: Choices, width: int) -> tuple[str, list[Content]]:
     if choices.mode == "why":
-        incident = next((one for one in shot.incidents if one.key == choices.selected), None)
-        return "Why?", why_rows(shot, incident, min(width, _MAX_TEXT_WIDTH))
+        incident = next((one for one in moment.incidents if one.key == choices.selected), None)
+        return "Why?", why_rows(moment, incident, min(width, _MAX_TEXT_WIDTH))
     if choices.mode == "events":
-        rows = [event_row(shot, event, width) for event in shot.events]
+        rows = [event_row(moment, event, width) for event in moment.events]
         return "Events, without periodic messages", rows or [line(("No events so far.", FAINT))]
     return "Help", [row for keys, text in _HELP for row in wrapped(line(text), width, left((keys, STRONG), 9))]
 

@@ -14,8 +14,8 @@ from helios_desktop.cli.exit_codes import CommandResult, StopReason
 from helios_desktop.cli.live_cluster import EventCounters, Watch
 from helios_desktop.cli.output import ProgressLine, print_message
 from helios_desktop.cli.terminal.app import TerminalView
+from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
-from helios_desktop.cli.terminal.snapshot import Snapshots
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.sources.tls import NOT_VERIFIED
@@ -101,7 +101,7 @@ class _Session:
             self._view.hidden.set()
 
     async def _show(self) -> None:
-        snapshots, is_ascii, reason = Snapshots(self._monitor), _is_ascii(self._err), None
+        moments, is_ascii, reason = Moments(self._monitor), _is_ascii(self._err), None
         try:
             await self._has_news.wait()
             while reason is None:
@@ -111,7 +111,7 @@ class _Session:
                         return
                     if self._questions:
                         continue  # the lock is fair, so they are asked first
-                    view = self._view = TerminalView(snapshots, self._choices, self._notices, is_ascii=is_ascii)
+                    view = self._view = TerminalView(moments, self._choices, self._notices, is_ascii=is_ascii)
                     with _lent_to_textual(self._err):
                         # Without the mouse, the terminal still selects text, such as a command.
                         reason = await view.run_async(mouse=False)

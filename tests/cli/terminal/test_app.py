@@ -6,14 +6,14 @@ from textual.geometry import Region
 
 from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal.app import Lines, TerminalView
+from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
-from helios_desktop.cli.terminal.snapshot import Snapshots
 from tests.cli.terminal.played import REAL_NAMES, PlayedMonitor, captured
 from tests.core.export.story import story
 
 
 def view_of(monitor: PlayedMonitor, choices: Choices | None = None) -> TerminalView:
-    return TerminalView(Snapshots(monitor), choices or Choices(), ["Warning: not verified."], is_ascii=False)
+    return TerminalView(Moments(monitor), choices or Choices(), ["Warning: not verified."], is_ascii=False)
 
 
 def shown(view: TerminalView) -> str:

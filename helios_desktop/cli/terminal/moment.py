@@ -23,7 +23,7 @@ _CHANGES: Final = EventFilter(hidden_types=PERIODIC_TYPES)
 
 
 @dataclass(frozen=True)
-class Snapshot:
+class Moment:
     """A cluster at `now_ns`. Only `series` keeps growing, so later samples must be ignored.
 
     incidents, events: newest first, the incidents that last before all others; no periodic messages
@@ -70,8 +70,8 @@ class Snapshot:
         return self.names.fit(member, lambda name: widest([name]) <= width)
 
 
-class Snapshots:
-    """Takes snapshots of a cluster. It keeps incidents and events longer than the log, which periodic messages fill."""
+class Moments:
+    """Reads the present of a cluster. It keeps incidents and events longer than the log, which periodic messages fill."""
 
     def __init__(self, source: ClusterSource) -> None:
         self._source = source
@@ -80,7 +80,7 @@ class Snapshots:
         self._incidents: dict[tuple[str, int], Incident] = {}
         self._events: tuple[Event, ...] = ()
 
-    def take(self) -> Snapshot:
+    def take(self) -> Moment:
         """Return the present."""
         source, log, state = self._source, self._source.log, self._source.state
         events = [log[number] for number in log.select(_CHANGES, self._next if log is self._log else 0)]
@@ -91,4 +91,4 @@ class Snapshots:
         incidents = sorted(known.values(), key=lambda one: (one not in state.open_incidents, -one.since_ns))[:MAX_ROWS]
         self._incidents = {one.key: one for one in incidents}
         name, label = source.config.name, environment_of(source)
-        return Snapshot(name, label, state, source.series, source.now_ns(), tuple(incidents), self._events)
+        return Moment(name, label, state, source.series, source.now_ns(), tuple(incidents), self._events)
