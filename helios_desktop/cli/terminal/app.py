@@ -100,7 +100,7 @@ class TerminalView(App[StopReason], inherit_bindings=False):
     def on_mount(self) -> None:
         """Start to repaint."""
         self.set_interval(REFRESH_S, self.repaint)
-        self.run_worker(self._exit_when_hidden)
+        self.run_worker(self._exit_when_hidden())
         self.begin_capture_print(self)
         # After Ctrl-Z and `fg`, the screen is empty.
         self.app_resume_signal.subscribe(self, lambda _view: self._lines.refresh())
@@ -150,8 +150,9 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         row = selected_row(self._shown, choices)
         choices.mode, choices.scroll = "overview" if mode == choices.mode else mode, 0
         if choices.mode == "why":
+            # A newer incident must not replace the one that is being read.
             chosen = listed(self._shown)[row]
-            choices.selected = chosen and chosen.key  # a newer incident must not replace the one that is being read
+            choices.selected = None if chosen is None else chosen.key
         elif row == 0:
             choices.selected = None
         self.repaint()

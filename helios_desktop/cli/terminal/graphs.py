@@ -6,6 +6,7 @@ from itertools import groupby
 from typing import Final, NamedTuple
 
 import numpy as np
+import numpy.typing as npt
 from textual.content import Content
 
 from helios_desktop.cli.terminal import cells
@@ -82,10 +83,12 @@ def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
             lines = found.setdefault(key.name, {})
             # A member can have had several addresses.
             lines[observer.node] = max(lines.get(observer.node, series), series, key=lambda one: one.last_s)
-        elif key.kind == "lag" or (key.kind == "peer" and key.stat == "p99" and not key.rpc and not key.observer):
+        elif key.kind in ("lag", "round_trip") or (
+            key.kind == "peer" and key.stat == "p99" and not key.rpc and not key.observer
+        ):
             found.setdefault(key.kind, {})[key.name] = series
     kinds = {"wal_fsync": ("WAL fsync p99", "ms"), "peer": ("Latency p99 from the leader", "ms")}
-    kinds["lag"] = "Entries behind", ""
+    kinds |= {"lag": ("Entries behind", ""), "round_trip": ("Round trip from the leader", "ms")}
     kinds |= {key: (graph.title, graph.unit) for key, graph in GRAPHS.items() if key not in kinds}
     return [
         MemberGraph(title, unit, found[key], GRAPHS[key].high if key in GRAPHS else math.inf)
@@ -115,8 +118,8 @@ def trace(series: Series | None, axis: TimeAxis, *, is_mean: bool = False) -> Tr
     filled, begins, counts = np.unique(places, return_index=True, return_counts=True)
     columns[filled] = np.add.reduceat(values, begins) / counts if is_mean else np.maximum.reduceat(values, begins)
     # A value is current until the next one is overdue.
-    period_s = np.diff(times_s[-_PERIOD_SAMPLES:]).max(initial=0) or math.inf
-    is_fresh = axis.now_s - times_s[-1] <= min(FRESH_NS / NS, 1.5 * period_s + 1)
+    period_s = np.diff(times_s[-_PERIOD_SAMPLES:])[is_joined[-_PERIOD_SAMPLES:][1:]].max(initial=0)
+    is_fresh = axis.now_s - times_s[-1] <= (1.5 * period_s + 1 if period_s else FRESH_NS / NS)
     return Trace(columns, float(values[-1]) if is_fresh else None, float(values.max()))
 
 
@@ -170,10 +173,10 @@ def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array]
     return lambda plotted: np.log(np.maximum(plotted, floor) / floor) / math.log(peak / floor), True
 
 
-def _braille(shares: Array, is_high: Sequence[bool] | Array, colour: str, rows: int) -> list[Content]:
+def _braille(shares: Array, is_high: npt.NDArray[np.bool_], colour: str, rows: int) -> list[Content]:
     """Return the rows of a graph from the top. Any value has at least one dot, so that only a gap is empty."""
     dots = np.nan_to_num(np.clip(np.rint(shares * 4 * rows), 1, 4 * rows)).astype(np.intp).reshape(-1, 2)
-    styles = [WARNING if high else colour for high in np.reshape(is_high, (-1, 2)).any(axis=1)]
+    styles = [WARNING if high else colour for high in is_high[::2] | is_high[1::2]]
     found = []
     for row in reversed(range(rows)):
         patterns = (_DOTS[0][first] | _DOTS[1][second] for first, second in np.clip(dots - 4 * row, 0, 4).tolist())

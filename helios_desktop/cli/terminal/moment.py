@@ -71,7 +71,7 @@ class Moment:
 
 
 class Moments:
-    """Reads the present of a cluster. It keeps incidents and events longer than the log, which periodic messages fill."""
+    """Reads the present of a cluster. It keeps incidents and events longer than the log does."""
 
     def __init__(self, source: ClusterSource) -> None:
         self._source = source
