@@ -17,7 +17,7 @@ from helios_desktop.qt.timeline.filter_text import FilterTextError, completions,
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
-from helios_desktop.qt.widgets.labels import ElidedLabel, show_kind
+from helios_desktop.qt.widgets.labels import ElidedLabel, show_kind, show_tip
 
 _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
@@ -177,7 +177,8 @@ class TimelineHeader(QWidget):
         self.search.setVisible(is_open)
         self.search_button.setVisible(not is_open)
         text = f"{len(nodes)} nodes" if len(nodes) > 1 else next(iter(nodes), "All nodes")
-        self.nodes.show_parts(text, "")
+        self.nodes.show_parts(self._view.names.of(text), "")
+        show_tip(self.nodes, "\n".join(sorted(nodes)))
         self.nodes.set_end_symbol("close" if nodes else "chevron_down")
         self.nodes.setAccessibleName("Show all nodes" if nodes else "Nodes")
 
@@ -189,7 +190,7 @@ class TimelineHeader(QWidget):
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
         for node in self._view.state.nodes:
-            menu.addAction(node.replace("&", "&&"), partial(self.choose_node, node))
+            menu.addAction(self._view.names.of(node).replace("&", "&&"), partial(self.choose_node, node))
         _open_below(self.nodes, menu)
 
     def _apply_theme(self) -> None:

@@ -23,7 +23,8 @@ STAGING = SavedCluster(id="stage", name="staging", addresses=("https://s.example
 
 
 def name(opened: OpenCluster, text: str) -> OpenCluster:
-    opened.config = replace(opened.config, name=text)
+    assert opened.monitor is not None
+    opened.config = opened.monitor.config = replace(opened.config, name=text)
     return opened
 
 

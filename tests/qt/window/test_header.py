@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import ListedMember
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
@@ -203,3 +204,10 @@ def test_warning_is_shown_while_certificates_are_not_verified(header: Header, vi
         )
         view.show(SpyMonitor(config, lambda: NS))
         assert header.insecure.isVisible() is skips_verify
+
+
+def test_headline_drops_the_domain_that_all_members_share() -> None:
+    names = [f"ip-10-0-{number}.eu-west-1.compute.internal" for number in (1, 2)]
+    state = ClusterState(members={name: ListedMember(name) for name in names})
+    health = ClusterHealth(headline=f"{names[0]} is stopped", detail=f"Writes work on {names[1]}.")
+    assert headline_of(state, health, None, 0) == ("ip-10-0-1 is stopped", "", "Writes work on ip-10-0-2.")

@@ -81,6 +81,14 @@ async def _stale(recorder: Recorder) -> GalleryCluster:
     return cluster
 
 
+async def _turned_off(recorder: Recorder) -> GalleryCluster:
+    cluster = await elected(*THREE, recorder=recorder)
+    cluster.story.monitor.subscribe(frozenset())
+    for gateway in cluster.gateways.values():
+        cluster.story.sent_subscribe(gateway, frozenset())
+    return cluster
+
+
 async def _down(recorder: Recorder) -> GalleryCluster:
     cluster = await elected(*THREE, recorder=recorder)
     await cluster.fault(Stop(next(node for node in cluster.names if node != cluster.leader)))
@@ -119,6 +127,7 @@ STATES: Final[dict[str, State]] = {
     "eleven": State("Values of 11 digits", _eleven, selects="leader_change"),
     "scripts": State("Other scripts", _scripts, selects="leader_lost"),
     "stale": State("Stale", _stale),
+    "turned-off": State("Subscriptions turned off", _turned_off),
     "held": State("Held", _live, then="hold", goes_on_s=23),
     "down": State("Node down", _down),
     "no-quorum": State("No quorum", _no_quorum, selects="leader_lost"),
