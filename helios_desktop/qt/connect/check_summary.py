@@ -56,6 +56,7 @@ _FOR_THE_DIALOG: Final = (
     (r"connect with ssh://", "choose etcd over SSH"),
     (r"For etcd, write etcd://HOST:PORT|If this is etcd, use etcd://\S+(?=\.)", "For etcd, choose etcd above"),
     (r"; for etcd, use etcd:// without certificates| The new file is used without a restart\.", ""),
+    (r"`([^`]*)`", r"“\1”"),
     (r"etcds://", "https://"),
     (r"ssh://(?=USER|HOST)", ""),
     (r"Reconnect\b", "Test again"),

@@ -205,14 +205,16 @@ class ConnectForm(QWidget):
     def _arrange(self) -> None:
         """Put the rows in the order of the choice, also for Tab."""
         order, plain = self._main_rows(), self._plain_hosts()
+        order += ["more", *(self._more_rows() if self.more.isChecked() else ())]
         has_secret = bool(self.password.text() or self._text("token"))
         if self._asks_plain_text or (plain and has_secret):
-            order.insert(order.index("name"), "plain_text")
+            # Below the secret, so that its field does not move while it is typed.
+            secret = "token" if self._text("token") else "password"
+            order.insert(order.index(secret) + 1 if secret in order else order.index("name"), "plain_text")
             warning = plain_text_warning(plain[0] if plain else "a member")
             self.rows["plain_text"].show_note(warning, is_problem=not self.plain_text.isChecked())
         self.keep.setVisible(has_secret and bool(self.name.text().strip()))
         self.more.show_parts(self.choice.more_title, "chevron_down" if self.more.isChecked() else "chevron_right")
-        order += ["more", *(self._more_rows() if self.more.isChecked() else ())]
         if order == self._order:
             return
         self._order, widgets = order, {**self.rows, "more": self._more_row}

@@ -459,8 +459,10 @@ async def test_no_warning_about_a_password_that_was_not_entered(asked: Asked, ad
     await asked.connect()
     assert "plain_text" not in asked.rows
     asked.dialog.show()
+    asked.dialog.form.more.setChecked(True)
     asked.dialog.form.password.setText("s3cret")
     assert "unencrypted" in asked.note("plain_text")
+    assert asked.rows.index("plain_text") == asked.rows.index("password") + 1
 
 
 async def test_a_chosen_file_is_described_at_once_and_saved_with_its_absolute_path(

@@ -120,6 +120,8 @@ class Hand:
     def _type(self) -> None:
         to, text = QApplication.focusWidget(), self._rng.choice(_TEXTS)
         if to is not None:
+            if to.accessibleName() in {"Hosts", "Jump host", "Endpoints", "Addresses"}:
+                text = "127.0.0.1:9 "  # with any other text, the user's ssh could log in to a real machine
             self._say(f"type {text!r} into {_name(to)}")
             QTest.keyClicks(to, text)
 
