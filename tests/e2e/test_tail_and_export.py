@@ -88,7 +88,12 @@ def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Pat
         rows = list(csv.DictReader(file))
     assert any(row["type"] == "status" for row in rows)
     assert all(row["received_at"].endswith(("+01:00", "+02:00")) for row in rows)
-    assert (head["type"], head["events"], head["cluster"], head["complete"]) == ("meta", len(rows), "Demo", True)
+    assert (head["type"], head["events"], head["cluster"], head["complete"]) == (
+        "meta",
+        len(rows),
+        "Simulated cluster",
+        True,
+    )
 
 
 def test_ctrl_c_saves_what_an_export_has_recorded(shell: Shell, tmp_path: Path, own_gateway: str) -> None:

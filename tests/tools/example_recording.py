@@ -1,46 +1,71 @@
-"""Makes the recording of the start page again: `python -m tests.tools.example_recording`.
+"""Records the example of the start page again, in three minutes: `python -m tests.tools.example_recording`.
 
-Its figures are drawn by `window.example`, which has a copy of them.
+It needs etcd, strace and an idle machine. It keeps only observations, so a change of the fold needs no new recording.
+`window.example` has a copy of the figures of two graphs.
 """
 
 import asyncio
 import lzma
+import random
 import tempfile
+from contextlib import suppress
 from importlib.resources import files
 from pathlib import Path
+from typing import Final, NoReturn
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.journal.recorder import Recorder
-from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
-from helios_desktop.core.journal.writer_thread import RecorderRun
-from helios_desktop.core.recordings.saving import Creator, save
-from helios_gateway.simulation.engine.faults import Partition
-from tests.qt.scene import NS, START_S
-from tests.qt.simulated import SimulatedStory
+import aiohttp
+import msgspec
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
+from tests.e2e.etcd.cluster import Cluster, EtcdError
+
+CALM_S: Final = 55
+FAULT_S: Final = 30
+SYNC_S: Final = 0.6
 
 
-async def record(folder: Path) -> Path:
-    """Record a minute and a quarter in which node1, the leader, is partitioned after 45 s."""
-    run = RecorderRun(round(START_S * NS), "0.1.0", FOLD_VERSION, {"cluster": "Example", "environment": "DEMO"})
-    recorder = Recorder(folder / "example.journal", run, limits=lambda: RetentionLimits(age_s=100 * 365 * DAY_S))
-    await recorder.open()
-    made = SimulatedStory(seed=1, recorder=recorder)
-    await made.run(45)
-    await made.fault(Partition((made.leader,)))
-    await made.run(30)
-    monitor = made.story.monitor
-    await monitor.close_recording()
-    path = folder / "example.helios"
-    save(folder / "example.journal", path, Creator("0.1.0", monitor.now_ns()))
-    return path
+async def _keep_writing(cluster: Cluster) -> NoReturn:
+    members, put = list(cluster.members.values()), {"key": "a2V5", "value": "dmFsdWU="}
+    while True:
+        with suppress(EtcdError, TimeoutError, aiohttp.ClientError):
+            async with asyncio.timeout(0.5):
+                await cluster.call("kv/put", put, random.SystemRandom().choice(members))
+        await asyncio.sleep(0.05)
+
+
+async def record(folder: Path) -> list[Observation]:
+    """Observe three members, while the disk of the leader is slow for some time."""
+    cluster, observations = Cluster(folder), list[Observation]()
+    try:
+        await cluster.start()
+        addresses = tuple(parse_address(f"etcd://127.0.0.1:{one.port}") for one in cluster.members.values())
+        config = ClusterConfig("Example", addresses, Credentials())
+        monitor = Monitor(config, now_ns=make_clock(), rng=random.SystemRandom())
+        monitor.listen(lambda observation, _events: observations.append(observation))
+        async with in_background(_keep_writing(cluster), "writes"), in_background(monitor.run(), "monitor"):
+            await asyncio.sleep(CALM_S)
+            leader = await cluster.wait_for_leader()
+            await leader.slow_disk(SYNC_S)
+            await asyncio.sleep(FAULT_S)
+            leader.repair()
+            await asyncio.sleep(CALM_S)
+            return list(observations)
+    finally:
+        await cluster.close()
 
 
 def main() -> None:
     """Write it to the resources."""
     with tempfile.TemporaryDirectory() as folder:
-        data = asyncio.run(record(Path(folder))).read_bytes()
-    target = Path(str(files("helios_resources"))) / "example.helios.xz"
-    target.write_bytes(lzma.compress(data, preset=9))
+        observations = asyncio.run(record(Path(folder)))
+    target = Path(str(files("helios_resources"))) / "example.json.xz"
+    target.write_bytes(lzma.compress(msgspec.json.encode(observations), preset=9))
 
 
 if __name__ == "__main__":

@@ -33,7 +33,7 @@ class Past(Protocol):
 class ClusterConfig:
     """How to connect to one cluster.
 
-    name:                what the user sees: the name of the saved cluster, host:port of a URL, or "Demo"
+    name:                what the user sees: the name of the saved cluster, host:port of a URL, or that of the demo
     environment:         its label (PROD, STAGE, DEV, DEMO), "" for none
     colour:              of the label, `#rrggbb`, "" for the default
     addresses:           one gateway per node; empty only for a recording

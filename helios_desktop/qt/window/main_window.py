@@ -186,8 +186,6 @@ class MainWindow(QMainWindow):
         replay.jumped = self._jumped
         replay.moved = self._moved
         self._show(replay)
-        if self._start_controller.is_example(path):
-            self.history_controller.replay_controller.toggle_play()
 
     def say(self, sentence: str) -> None:
         """Show an error in the banner."""

@@ -3,19 +3,22 @@
 import tempfile
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from PySide6.QtCore import QSettings
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.journal.errors import FAILURES, reason_of
+from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.manage.settings_controller import SettingsController
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.window.example import unpack_example
 from helios_desktop.qt.window.start_page import StartPage
 
 
@@ -37,6 +40,7 @@ class StartController:
         list_saved_clusters: Callable[[], None],
     ) -> None:
         self._host = host
+        self._view = view
         self._settings = settings
         self._tasks = tasks
         self._say = say
@@ -61,7 +65,7 @@ class StartController:
         page.discard_requested.connect(self._discard)
         page.recording_requested.connect(replay_controller.ask)
         page.file_requested.connect(replay_controller.open)
-        page.example_requested.connect(self._open_example)
+        page.example_requested.connect(lambda: self._tasks.start(self._open_example()))
         page.settings.clicked.connect(settings_controller.show_settings)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:
@@ -76,12 +80,8 @@ class StartController:
 
     def add_recording(self, path: Path) -> None:
         """List this recording, unless it is the example."""
-        if not self.is_example(path):
+        if self._example is None or path.parent != Path(self._example.name):
             add_recording(self._settings, path, time.time_ns())
-
-    def is_example(self, path: Path | None) -> bool:
-        """Return whether this is the recording that comes with the program."""
-        return self._example is not None and path is not None and path.parent == Path(self._example.name)
 
     def close(self) -> None:
         """Delete the example."""
@@ -92,15 +92,16 @@ class StartController:
         self._host.discard(saved_cluster)
         self._list_saved_clusters()
 
-    def _open_example(self) -> None:
-        self._example = self._example or tempfile.TemporaryDirectory(prefix="helios-")
+    async def _open_example(self) -> None:
         try:
-            path = unpack_example(Path(self._example.name))
-        except OSError as error:
-            self._say(f"Cannot open the example: {error.strerror}.")
-        else:
-            self._tasks.start(self._replay_example(path))
-
-    async def _replay_example(self, path: Path) -> None:
+            self._example = self._example or tempfile.TemporaryDirectory(prefix="helios-")
+            # A file of its own each time, because an earlier one may be open or incomplete.
+            path = Path(self._example.name, f"example-{time.time_ns()}.helios")
+            incident = await in_thread(partial(write_example, path))
+        except FAILURES as error:
+            self._say(f"Cannot open the example: {reason_of(error)}.")
+            return
         if message := await self._host.open_recording(path):
             self._say(message)
+        else:
+            self._view.incident_requested.emit(incident)

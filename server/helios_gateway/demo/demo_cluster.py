@@ -39,7 +39,7 @@ class DemoCluster:
     def config(self) -> ClusterConfig:
         """Return the connection settings for the current members of the cluster."""
         return ClusterConfig(
-            "Demo",
+            "Simulated cluster",
             (parse_address(self.gateway.url),),
             Credentials(self.gateway.username, self.gateway.password),
             environment="DEMO",

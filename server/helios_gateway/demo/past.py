@@ -15,9 +15,11 @@ CRASH_S: Final = 236
 RESTART_S: Final = 286
 _PERIOD_S: Final = 5
 """Of statuses. Latencies and ticks also have this period here: one per second would triple the time of the start."""
+_TICK_AT_S: Final = 2
+"""Within the period; well after the messages."""
 _UPTIME_PERIOD_S: Final = 10
 _SETTLED_S: Final = 10
-"""There is a tick per second for this long after a fault."""
+"""There is a tick per second for this long before and after a fault."""
 
 
 class SimulatedPast:
@@ -29,7 +31,8 @@ class SimulatedPast:
     def __init__(
         self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float, on_present: Callable[[], None]
     ) -> None:
-        self.since_ns = now_ns() - PAST_S * NS
+        # Counters are sampled at the first tick of each period by the wall clock. That must hold for the past, too.
+        self.since_ns = (now_ns() // NS // _PERIOD_S * _PERIOD_S - PAST_S - _TICK_AT_S) * NS + NS // 2
         self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
         self._simulation = simulation
         self._now_ns = now_ns
@@ -44,7 +47,9 @@ class SimulatedPast:
         while (behind_ns := self._now_ns() - self.cluster.time_ns()) >= NS:
             if second % _PERIOD_S == 0:
                 self._send_periodic(second)
-            if second % _PERIOD_S == 0 or any(0 < second - fault_s < _SETTLED_S for fault_s in (CRASH_S, RESTART_S)):
+            if second % _PERIOD_S == _TICK_AT_S or any(
+                abs(second - fault_s) < _SETTLED_S for fault_s in (CRASH_S, RESTART_S)
+            ):
                 self._observed.append(tick(self.cluster.time_ns()))
             if second == CRASH_S:
                 crashed = max(self.cluster.members(), key=lambda node: self._simulation.view(node).role == "Leader")

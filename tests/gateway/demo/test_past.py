@@ -46,6 +46,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
     first, second = state.leaderships
     assert first.leader != second.leader
     assert 0 < second.since_ns - (config.past.since_ns + CRASH_S * NS) < 10 * NS
+    assert [(outage.longest_ns or 0) < 5 * NS for outage in state.outages] == [True]
     incidents = [event.body for event in monitor.log.events(monitor.log.first) if isinstance(event.body, Incident)]
     assert {incident.nodes for incident in incidents} == {(first.leader,)}
     # Alerts come from what listeners get.

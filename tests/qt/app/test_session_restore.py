@@ -85,7 +85,7 @@ async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) 
 
     async with home.run() as (program, session):
         await until(lambda: len(names(program)) == 2 and bool(session.waiting))
-        assert names(program) == ["prod-eu", "Demo"]
+        assert names(program) == ["prod-eu", "Simulated cluster"]
         assert [one.addresses for one in session.waiting] == [("http://127.0.0.1:11",)]
         # Signing in removes it, whatever the name of the cluster.
         await program.fleet.open(BARE)
@@ -130,14 +130,14 @@ async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, mo
     monkeypatch.setattr(SavedClusters, "by_id", find)
     async with home.run() as (program, _session):
         await until(lambda: len(names(program)) == 2)
-        assert sorted(names(program)) == ["Demo", "staging"]
+        assert sorted(names(program)) == ["Simulated cluster", "staging"]
     assert errors == ["restoring a cluster of the last session failed"]
 
 
 async def test_the_session_is_not_restored_after_two_crashes(home: Home) -> None:
     home.file.write(LastSession((LastCluster(),), attempts=MAX_ATTEMPTS - 1))
     async with home.run() as (program, _session):
-        await until(lambda: names(program) == ["Demo"])
+        await until(lambda: names(program) == ["Simulated cluster"])
         # As a crash at this point leaves it.
         assert home.file.read().attempts == MAX_ATTEMPTS
         crashed = home.file.read()

@@ -107,12 +107,11 @@ async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, set
     assert settings.value("geometry") is not None
 
 
-async def test_example_of_the_start_page_plays_and_is_no_recent_recording(
+async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_recording(
     host: WindowHost, settings: QSettings, until: Until
 ) -> None:
     window = host.window
     window.start_page.example.replay.click()
-    await until(lambda: isinstance(window.shown, Replay))
+    await until(lambda: window.view.is_past_incident)
     assert isinstance(window.shown, Replay)
-    assert window.shown.is_playing
     assert recent_recordings(settings) == ()

@@ -9,12 +9,9 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.journal.files import opened
-from helios_desktop.core.recordings.saving import needs_rebuild
-from helios_desktop.core.recordings.state_at import state_at
+from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_recordings
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.window.example import unpack_example
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, journal
 from tests.qt.scene import FakeDemo, FakeHost, Story
@@ -45,22 +42,6 @@ async def test_first_start_offers_three_choices_and_an_example(window: MainWindo
     assert page.headline[0] == "Watch a Raft cluster"
     for choice in (page.demo, page.connect_, page.recording, page.example):
         assert choice.isVisible()
-
-
-async def test_example_is_replayed_from_a_recording_that_comes_with_the_program(
-    window: MainWindow, host: FakeHost, until: Until
-) -> None:
-    window.start_page.example.replay.click()
-    await until(lambda: bool(host.recordings))
-    assert host.recordings[0].is_file()
-
-
-async def test_example_recording_shows_the_story_of_the_page(tmp_path: Path) -> None:
-    with opened(unpack_example(tmp_path)) as reader:
-        assert not needs_rebuild(reader), "run `python -m tests.tools.example_recording`"
-        state = state_at(reader, reader.runs()[-1], reader.seq_at(2**62))
-    assert [span.leader for span in state.leaderships] == ["node1", "node2"]
-    assert [(one.node, one.new_leader) for one in state.open_incidents] == [("node1", "node2")]
 
 
 async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, host: FakeHost, until: Until) -> None:
@@ -94,7 +75,8 @@ async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
 async def test_recent_recordings_are_listed_and_open_again(
     window: MainWindow, host: FakeHost, settings: QSettings, tmp_path: Path, until: Until
 ) -> None:
-    path = unpack_example(tmp_path)
+    path = tmp_path / "example.helios"
+    write_example(path)
     add_recording(settings, tmp_path / "gone.helios", 1)
     add_recording(settings, path, 2)
     add_recording(settings, path, 3)

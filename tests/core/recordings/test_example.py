@@ -1,0 +1,15 @@
+"""The recording that comes with the program."""
+
+from pathlib import Path
+
+from helios_desktop.core.journal.files import opened
+from helios_desktop.core.recordings.example import write_example
+from helios_desktop.core.recordings.saving import needs_rebuild
+
+
+def test_the_example_is_a_slow_disk_that_is_over(tmp_path: Path) -> None:
+    incident = write_example(tmp_path / "example.helios")
+    assert (incident.cause, incident.is_probable) == ("slow_disk", False)
+    assert incident.until_ns is not None
+    with opened(tmp_path / "example.helios") as reader:
+        assert not needs_rebuild(reader)
