@@ -1,5 +1,6 @@
 """Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the names at the right."""
 
+import math
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import Final
 
@@ -33,7 +34,7 @@ from helios_desktop.qt.graphs.definitions import (
     standard_graphs,
 )
 from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, VisibleData
-from helios_desktop.qt.graphs.graph_painter import GraphPainter, Look, Marker, spread
+from helios_desktop.qt.graphs.graph_painter import NAME_GAP_PX, GraphPainter, Look, Marker, spread
 from helios_desktop.qt.graphs.history import History, IncidentMark, Period, outage_bands, start_of
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
@@ -277,7 +278,14 @@ class GraphCanvas(QWidget):
     @property
     def _plot_px(self) -> int:
         room = self.width() - self.gutter
-        return max(1, min(room, _MIN_PLOT_PX), room - self._measures.names)
+        return max(1, min(room, _MIN_PLOT_PX), room - self._names_px)
+
+    @property
+    def _names_px(self) -> int:
+        """The width of the column of names. It grows for long ones, up to that of the gutter."""
+        measures, names = self._measures, self.view.names
+        widest = max((text_width(names.of(name), measures.body) for name in self.view.state.members), default=0)
+        return min(max(measures.names, math.ceil(widest) + NAME_GAP_PX), measures.gutter)
 
     @property
     def _has_node_lanes(self) -> bool:
@@ -321,7 +329,7 @@ class GraphCanvas(QWidget):
         for graph in self.graphs:
             graph.read(at_ns)
         self.update(0, 0, self.gutter, self.height())
-        self.update(self.gutter + self._plot_px, 0, self._measures.names, self.height())
+        self.update(self.gutter + self._plot_px, 0, self._names_px, self.height())
         self.update(self.axis_area.toAlignedRect())
 
     def _show_source(self) -> None:
@@ -380,7 +388,9 @@ class GraphCanvas(QWidget):
         if focus is not None:
             # An incident is shown whole, also the part after the time of a replay.
             now_ns = max(self._drawn_ns, periods[-1].until_ns)
-            studied = focus.incident.since_ns / NS, (focus.incident.until_ns or now_ns) / NS
+            since_ns, outage = focus.incident.since_ns, focus.incident.outage
+            since_ns = since_ns if outage is None else min(since_ns, outage.began_ns[0])
+            studied = since_ns / NS, (focus.incident.until_ns or now_ns) / NS
             return VisibleData(periods, self.scale, now_ns, view.state, studied=studied, pointed_ns=self.pointed_ns)
         stopped = "no leader" if view.health.has_leader is False else "writes stopped"
         return VisibleData(
@@ -404,7 +414,9 @@ class GraphCanvas(QWidget):
         states = (view.state, *(period.state for period in periods))
         colours = member_colours(name for state in states for name in state.role_spans)
         outages = [band for one in periods for band in outage_bands(one.state, one.since_ns, one.until_ns)]
-        return Look(view.theme, self._measures, view.times, view.names, colours, outages, markers)
+        return Look(
+            view.theme, self._measures._replace(names=self._names_px), view.times, view.names, colours, outages, markers
+        )
 
     def _lay_out(self) -> None:
         """Place the words of each graph, and one button for each topic that is turned off."""

@@ -154,7 +154,7 @@ def standard_graphs() -> list[GraphDefinition]:
             partial(_by_name, "round_trip"),
             round_trip_absence,
             round_trip,
-            caption="From the leader to each follower, every 30 s",
+            caption="From the leader to each follower, moving average",
             highest=latency.highest,
             valid_s=ROUND_TRIP_VALID_S,
         ),

@@ -30,6 +30,7 @@ from helios_desktop.qt.graphs.samples import FRESH_S, Polyline, Span, crosses, o
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme
 
+NAME_GAP_PX: Final = 10
 _GAP_PX: Final = 10
 _MIN_BAND_PX: Final = 3.0
 _MIN_TICK_PX: Final = 22
@@ -337,7 +338,7 @@ class GraphPainter:
         for share, text in self._ticks() if graph.lines else ():
             y = min(max(area.bottom() - share * area.height(), area.top() + 5), area.bottom() - 3)
             left = right - text_width(text, measures.axis)
-            if not any(abs(y - middle) < measures.body and left < end + 4 for middle, end in written):
+            if not any(abs(y - middle) < measures.body and left < end + 8 for middle, end in written):
                 draw_text(painter, right, y, text, theme.text_tertiary, measures.axis, is_right=True)
 
     def _paint_names(self, painter: QPainter) -> None:
@@ -345,7 +346,7 @@ class GraphPainter:
         graph, look, px = self.graph, self._look, self._look.measures.body
         if self.button is not None and self.button.x() > self.area.right():
             return
-        left, room, step = self.area.right() + _GAP_PX, look.measures.names - _GAP_PX, px + 3
+        left, room, step = self.area.right() + NAME_GAP_PX, look.measures.names - NAME_GAP_PX, px + 3
         lines = [one for one in graph.lines if one.line.name not in self._named]
         lines = sorted(lines, key=lambda one: (one.has_ended, -one.last[1]))[: int(self.area.height() // step) + 1]
         lines.sort(key=lambda one: -one.last[1])

@@ -136,7 +136,7 @@ class Lanes:
         captions += self._paint_trouble(painter, theme, lane)
         for left, right in self._gaps:
             if right - left > 1:
-                _draw_unknown(painter, theme, left, right)
+                _draw_unknown(painter, theme, left, right, erases=True)
         for left, right in self._off:
             area = QRectF(left, BELOW_LINE_PX - measures.lane, right - left, measures.lane)
             painter.fillRect(area, theme.surface)
@@ -327,9 +327,10 @@ def _range_text(span: LeadershipInterval | RoleInterval, times: TimeStyle, *, ha
     return f"{since} to {until}" + (f", {duration_text(span.until_ns - span.since_ns)}" if has_duration else "")
 
 
-def _draw_unknown(painter: QPainter, theme: Theme, left: float, right: float) -> None:
+def _draw_unknown(painter: QPainter, theme: Theme, left: float, right: float, *, erases: bool = False) -> None:
     area = QRectF(left, 1 - BELOW_LINE_PX, right - left, 2 * (BELOW_LINE_PX - 1))
-    painter.fillRect(area, theme.background)
+    if erases:
+        painter.fillRect(area, theme.background)
     draw_hatch(painter, area, theme.mark)
 
 

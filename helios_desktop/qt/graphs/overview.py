@@ -1,11 +1,12 @@
 """A graph in one row of a list: its present value, and the course of its highest line."""
 
+import math
 from collections.abc import Collection
 from typing import Final, NamedTuple
 
 import numpy as np
 
-from helios_desktop.core.cluster.series import ROUND_TRIP_VALID_S, Sampled, SeriesKey
+from helios_desktop.core.cluster.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text
 from helios_desktop.core.model.timestamps import NS
@@ -35,7 +36,8 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     """Return the overview of a graph in the visible range. `keys` are those of all series in it."""
     since_s, now_s = data.scale.since_ns / NS, min(data.now_ns, data.scale.until_ns) / NS
     edges_s = np.linspace(since_s, data.scale.until_ns / NS, COLUMNS + 1)
-    course, valid_s = np.full(COLUMNS, np.nan), min(definition.valid_s, ROUND_TRIP_VALID_S)
+    course, valid_s = np.full(COLUMNS, np.nan), definition.valid_s
+    is_rare = math.isinf(valid_s)  # it has a value only when something happens
     is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
     latest: list[tuple[float, str]] = []
     for line in definition.lines(keys, data.state):
@@ -47,7 +49,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
             ]
         )
         drawn = growth(samples) if line.key.kind == "counter" else samples
-        course = np.fmax(course, _highest(drawn, edges_s, now_s, valid_s))
+        course = np.fmax(course, _highest(drawn, edges_s, now_s, 0 if is_rare else valid_s))
         if (value := _present(samples, now_s, valid_s)) is not None and data.blind_ns is None:
             rate = _present(drawn, now_s, valid_s) if line.key.kind == "counter" else None
             latest.append((value, "" if rate is None else f"+{rate_text(rate)}"))
@@ -60,7 +62,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         text = amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
         note = "count" if _is_histogram(definition.title, data) else note
     else:
-        text = definition.quantity.text(value)
+        text, note = definition.quantity.text(value), "last" if is_rare else note
     return GraphOverview(text, note or ("highest" if is_highest else ""), course, is_off)
 
 

@@ -164,7 +164,8 @@ def axis_range(values: Floats, usual: float, *, is_whole: bool, is_level: bool) 
         return AxisRange(0.0, 2.0 if is_whole else 1.0)
     if 0 < usual * _LOG_FACTOR < highest and not is_level:
         top = math.ceil(math.log10(highest))
-        low = math.floor(math.log10(values[values > 0].min())) - (lowest == 0)
+        # The lowest bucket of a histogram gives values just below a power of ten. They get no decade of their own.
+        low = math.floor(math.log10(1.02 * values[values > 0].min())) - (lowest == 0)
         has_zero = lowest == 0 or low < top - _MAX_DECADES
         return AxisRange(10.0 ** max(low, top - _MAX_DECADES), 10.0**top, is_log=True, has_zero=has_zero)
     has_floor = is_level and lowest > highest - lowest and 2 < lowest < _MAX_EXACT_FLOAT
