@@ -179,6 +179,8 @@ class GraphCanvas(QWidget):
 
         It lasts until the next call, also through the jumps of a replay.
         """
+        if focus is not None and tuple(focus.keys) == (COMMIT_RATE,):
+            focus = focus._replace(keys=(self.selection.latency, COMMIT_RATE))  # it has a line per member
         had_range, self.focus = self.focus and self.focus.range_ns, focus
         if had_range or (focus and focus.range_ns):
             self._select_focus()
@@ -189,6 +191,10 @@ class GraphCanvas(QWidget):
             self.range.reset()
         else:
             self.range.select(*(at_ns / NS for at_ns in self.focus.range_ns))
+
+    @property
+    def _is_past_incident(self) -> bool:
+        return self.focus is not None and self.focus.range_ns is not None
 
     @property
     def shown_keys(self) -> list[str]:
@@ -385,8 +391,8 @@ class GraphCanvas(QWidget):
 
     def _visible_data(self, periods: Sequence[Period]) -> VisibleData:
         view, focus = self.view, self.focus
-        if focus is not None:
-            # An incident is shown whole, also the part after the time of a replay.
+        if focus is not None and self._is_past_incident:
+            # It is shown whole, also the part after the time of a replay.
             now_ns = max(self._drawn_ns, periods[-1].until_ns)
             since_ns, outage = focus.incident.since_ns, focus.incident.outage
             since_ns = since_ns if outage is None else min(since_ns, outage.began_ns[0])
@@ -543,7 +549,7 @@ class GraphCanvas(QWidget):
             painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
             self.lanes.paint(painter, self._look, lane, is_past=is_past)
             painter.restore()
-        if view.is_replay and self.focus is None:
+        if view.is_replay and not self._is_past_incident:
             now_x = self.scale.clip(self.view.now_ns)
             later = QColor(theme.background)
             later.setAlphaF(0.7)
@@ -562,7 +568,7 @@ class GraphCanvas(QWidget):
         middle, left = area.center().y(), float(self.gutter)
         draw_text(painter, 0, middle, zone_label(view.times, scale.until_ns), theme.text_tertiary, px)
         covered: list[QRectF] = []
-        if view.is_replay and self.focus is None:
+        if view.is_replay and not self._is_past_incident:
             draw_marker(painter, left + scale.clip(view.now_ns), 0, area.top(), theme.accent)
             covered.append(self._paint_flag(painter, view.now_ns, theme.accent_fill, theme.on_accent))
         if self.pointed_ns is not None and scale.since_ns <= self.pointed_ns <= scale.until_ns:

@@ -202,7 +202,7 @@ def _commit_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[Gra
 
 
 def _term_lines(_keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    return [GraphLine("cluster", SeriesKey("term", "", "value"), is_member=False)]
+    return [GraphLine("highest", SeriesKey("term", "", "value"), is_member=False)]
 
 
 def _by_name(kind: SeriesKind, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:

@@ -20,7 +20,6 @@ from helios_desktop.core.cluster.role_history import (
     role_intervals,
 )
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
@@ -41,6 +40,7 @@ from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme, role_word
+from helios_desktop.qt.wording.event_text import incident_symbol
 from helios_desktop.qt.wording.leaders import leadership_text
 
 _BY_SEVERITY: Final = (Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
@@ -83,7 +83,7 @@ class Lanes:
         self.lanes: Sequence[Lane] = ()
         self.leads: Sequence[LeadershipInterval] = ()
         self._scale = TimeScale(0, 1, 1)
-        self._lead_boxes: Sequence[tuple[int, int, LeadershipInterval]] = ()
+        self._lead_boxes: Sequence[tuple[float, float, LeadershipInterval]] = ()
         self._gaps: Sequence[Span] = ()
         self._off: Sequence[Span] = ()
         self._incidents: Sequence[Incident] = ()
@@ -148,8 +148,10 @@ class Lanes:
         focus, theme, height = self._focus, look.theme, look.measures.lane
         if focus is not None and node in focus.nodes:
             left, right = self._scale.clip(focus.since_ns), self._scale.clip(focus.until_ns or self._end_ns)
-            is_calm = focus.severity < Severity.WARNING
-            fill, colour = (theme.surface, theme.text) if is_calm else (theme.warning_band, theme.warning_text)
+            fill, colour = {
+                "cross": (theme.no_leader, theme.critical_text),
+                "warning": (theme.warning_band, theme.warning_text),
+            }.get(incident_symbol(focus), (theme.surface, theme.text))
             painter.fillRect(
                 QRectF(left, BELOW_LINE_PX - height + 1, max(_MIN_LOST_PX, right - left), height - 1), fill
             )

@@ -79,6 +79,7 @@ def fitted_name(names: ShortNames, name: str, px: int, width: float) -> str:
     return names.fit(name, lambda text: text_width(text, px) <= width)
 
 
+@lru_cache(maxsize=1_024)
 def text_width(text: str, px: int) -> float:
     """Return the width of a text."""
     return _font(px, QFont.Weight.Normal)[1].horizontalAdvance(text)

@@ -608,6 +608,8 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert {incident.node, "Log scale", f"slow above 128{NBSP}ms"} <= {label.text for label in panel.drawn[0].labels}
     assert [lane and lane.node for lane in panel.lane_rows][:2] == [incident.node, incident.new_leader]
     assert not panel.grab().isNull()
+    panel.show_incident(IncidentFocus(incident, None, keys))
+    assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
     panel.toggle("term")
     panel.show_incident(None)
     assert (panel.shown_keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)
