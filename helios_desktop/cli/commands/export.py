@@ -25,7 +25,8 @@ from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
 from helios_desktop.core.journal.files import RecordingError
-from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_filter import EventFilter, PatternError, without_periodic
+from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.time_arguments import Instant
@@ -53,6 +54,7 @@ class ExportOptions:
     for_s: how long to record a live cluster
     types: which types of events to write; None means all
     zone:  the time zone; None means local time
+    has_periodic: `export` includes periodic messages. It does anyway if `types` names them, and as raw frames
     """
 
     path: Path
@@ -60,6 +62,7 @@ class ExportOptions:
     types: frozenset[str] | None = None
     zone: tzinfo | None = None
     bounds: TimeRange = WHOLE_RECORDING
+    has_periodic: bool = False
 
 
 export_options: Final = shared.combined(
@@ -80,8 +83,9 @@ export_options: Final = shared.combined(
     type=click.Choice([kind.value for kind in Format]),
     default=Format.EVENTS.value,
     help="events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), or frames (the "
-    "received messages, unchanged).",
+    "received messages, unchanged, also the periodic ones).",
 )
+@shared.periodic
 @export_options
 @source_argument
 async def command(
@@ -107,14 +111,18 @@ async def export(
     source: Path | LiveCluster, options: ExportOptions, file_format: Format, *, now_ns: Callable[[], int], err: TextIO
 ) -> int:
     """Save the events of `source` in a file, as `write_file` does. Returns the exit code."""
+    hides_periodic = file_format.has_events and options.types is None and not options.has_periodic
 
     def write(
         recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
     ) -> int:
+        events = without_periodic(events) if hides_periodic else events
         request = ExportRequest(file_format, now_ns(), events, options.zone, is_complete=is_complete)
         return write_export(options.path, EventSource(recording), request, progress=progress, is_cancelled=is_cancelled)
 
     count, code = await write_file(source, options, write, err)
+    if hides_periodic:
+        print_message(err, f"{PERIODIC_LEFT_OUT} To include them, add --periodic.")
     print_message(err, f"{plural(count, 'record' if file_format is Format.FRAMES else 'event')} in {options.path}")
     return code
 

@@ -177,7 +177,7 @@ class HistoryController:
             self.notes_controller.bookmark(self._selected(), self.history.selected_range)
 
     def _save(self) -> None:
-        self.saving.save_recording(self.history.selected_range, self.history.shown_range)
+        self.saving.save_recording(self.history.selected_range, self.history.shown_range, self._view.story)
 
     def _report(self) -> None:
-        self.saving.write_report(self.history.selected_range, self.history.shown_range)
+        self.saving.write_report(self.history.selected_range, self.history.shown_range, self._view.story)

@@ -11,6 +11,7 @@ from typing import Final
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 
+from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
@@ -130,23 +131,27 @@ class SaveController:
         """Use this format for times."""
         self._style = style
 
-    def save_recording(self, selected: Range | None, view: Range | None) -> SaveDialog | None:
+    def save_recording(
+        self, selected: Range | None, view: Range | None, story: IncidentStory | None
+    ) -> SaveDialog | None:
         """Open the dialog for a recording; return None if nothing is recorded."""
         kind = FileKind(
             "Save a recording",
             "One file with all recorded data, bookmarks and notes. It never contains passwords or tokens.",
             RECORDING_SUFFIX,
         )
-        return self._open(kind, self._save, selected, view)
+        return self._open(kind, self._save, selected, view, story)
 
-    def write_report(self, selected: Range | None, view: Range | None) -> SaveDialog | None:
+    def write_report(
+        self, selected: Range | None, view: Range | None, story: IncidentStory | None
+    ) -> SaveDialog | None:
         """Open the dialog for a report; return None if nothing is recorded."""
         kind = FileKind(
             "Incident report",
-            "One HTML page with a summary, leaders, graphs, gaps and notes. It opens and prints in any browser.",
+            "One HTML page with the graphs, the evidence and what to do. It opens and prints in any browser.",
             REPORT_SUFFIX,
         )
-        return self._open(kind, partial(_report, zone_of(self._style)), selected, view)
+        return self._open(kind, partial(_report, zone_of(self._style), story), selected, view, story)
 
     async def _save(self, source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
         sentence = await _save(source, span, path, progress, is_cancelled)
@@ -154,7 +159,12 @@ class SaveController:
         return sentence
 
     def _open(
-        self, kind: FileKind, write_from: _WriteFrom, selected: Range | None, view: Range | None
+        self,
+        kind: FileKind,
+        write_from: _WriteFrom,
+        selected: Range | None,
+        view: Range | None,
+        story: IncidentStory | None,
     ) -> SaveDialog | None:
         source = self._source
         history = None if source is None else source.history
@@ -163,7 +173,7 @@ class SaveController:
             return None
         opened = opened_recording(source, self._live)
         end_ns = source.now_ns() if opened is None else opened.last_ns
-        choices = time_span_options(end_ns, selected, view, self._style, is_opened=opened is not None)
+        choices = time_span_options(end_ns, selected, view, self._style, is_opened=opened is not None, story=story)
         path, write = default_path(source, kind.suffix), partial(write_from, history)
         dialog = SaveDialog(kind, choices, path, write, self._tasks, self._window)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
@@ -172,16 +182,27 @@ class SaveController:
 
 
 def time_span_options(
-    end_ns: int, selected: Range | None, view: Range | None, style: TimeStyle, *, is_opened: bool = False
+    end_ns: int,
+    selected: Range | None,
+    view: Range | None,
+    style: TimeStyle,
+    *,
+    is_opened: bool = False,
+    story: IncidentStory | None = None,
 ) -> tuple[TimeSpanOption, ...]:
     """Return the time ranges to offer: the selected one, the last minutes before `end_ns`, the visible one, all.
 
     is_opened: the source is an opened recording, which is already limited to what matters
+    story:     the incident that the window shows, which is offered first
     """
     style = clock_style(style)
-    # The default is the selected range, or else the last half hour, which an incident seldom exceeds.
-    default_minutes = 0 if selected is not None or is_opened else 30
+    # The default is what the user has chosen, or else the last half hour, which an incident seldom exceeds.
+    is_chosen = selected is not None or story is not None
+    default_minutes = 0 if is_chosen or is_opened else 30
     found = []
+    if story is not None:
+        detail = _span_text(story.range_ns, style)
+        found.append(TimeSpanOption("This incident", story.range_ns, detail, is_default=selected is None))
     if selected is not None:
         found.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
     for minutes in (5, 30):
@@ -191,7 +212,7 @@ def time_span_options(
         found.append(TimeSpanOption(text, (since_ns, end_ns + 1), detail, is_default=minutes == default_minutes))
     if view is not None:
         found.append(TimeSpanOption("Visible range of the history bar", view, _span_text(view, style)))
-    found.append(TimeSpanOption("Everything recorded", (None, None), is_default=is_opened and selected is None))
+    found.append(TimeSpanOption("Everything recorded", (None, None), is_default=is_opened and not is_chosen))
     return tuple(found)
 
 
@@ -221,7 +242,13 @@ async def _save(source: Path, span: Span, path: Path, progress: Progress, is_can
 
 
 async def _report(
-    zone: tzinfo | None, source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled
+    zone: tzinfo | None,
+    story: IncidentStory | None,
+    source: Path,
+    span: Span,
+    path: Path,
+    progress: Progress,
+    is_cancelled: IsCancelled,
 ) -> str:
     def work(report_progress: Progress, should_stop: IsCancelled) -> None:
         # The report module is slow to import, and rarely needed.
@@ -235,6 +262,7 @@ async def _report(
             is_cancelled=should_stop,
             since_ns=span[0],
             until_ns=span[1],
+            about=story.incident.key if story is not None and span == story.range_ns else None,
         )
 
     try:

@@ -31,7 +31,8 @@ from helios_desktop.core.export.events_file import (
     frame_line,
     write_export,
 )
-from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_filter import EventFilter, without_periodic
+from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, PERIODIC_TYPES
 from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
@@ -39,7 +40,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
 from helios_desktop.qt.timeline.event_menu import MAX_COPIED
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.dialogs import add_row, make_form
+from helios_desktop.qt.widgets.dialogs import add_row, make_form, stacked
 from helios_desktop.qt.widgets.fields import Segments
 from helios_desktop.qt.widgets.labels import make_label
 from helios_desktop.qt.widgets.writing_dialog import (
@@ -87,13 +88,14 @@ class ExportDialog(WritingDialog):
             {Format.CSV: "CSV", Format.EVENTS: "JSON Lines", Format.LOG: "Log", Format.FRAMES: "Raw messages"}
         )
         self.is_utc = QCheckBox("Times in UTC")
+        self.has_periodic = QCheckBox("Include periodic messages")
+        self.periodic_note = make_label(kind="faint")
         self.preview = QPlainTextEdit()
         self.preview_note = make_label(kind="faint")
         self.size_note = make_label(kind="dim")
         self.copy = QPushButton("Copy")
         self._build(view)
-        self._show_preview()
-        self._run("count", self._count())
+        self._changed()
 
     def done(self, result: int) -> None:
         """Cancel what is being counted and read."""
@@ -104,7 +106,12 @@ class ExportDialog(WritingDialog):
     @property
     def scope(self) -> ExportScope:
         """The selected events."""
-        return next(scope for scope, button in zip(self._scopes, self.scopes, strict=True) if button.isChecked())
+        scope = next(scope for scope, button in zip(self._scopes, self.scopes, strict=True) if button.isChecked())
+        return scope._replace(event_filter=self._filter_of(scope))
+
+    def _filter_of(self, scope: ExportScope) -> EventFilter:
+        is_whole = self.has_periodic.isChecked() or not self.format.has_events
+        return scope.event_filter if is_whole else without_periodic(scope.event_filter)
 
     @property
     def format(self) -> Format:
@@ -128,21 +135,27 @@ class ExportDialog(WritingDialog):
     async def _count(self) -> None:
         source = source_of(self._source)
         for scope, label in zip(self._scopes, self.counts, strict=True):
-            try:
-                count = await run_with_progress(
-                    partial(count_events, source, scope.event_filter), progress=lambda _done: None, pause_s=UI_PAUSE_S
-                )
-            except ExportError:
-                return  # the preview says why
-            self._counts[scope.event_filter] = count
-            label.setText(count_text(count, "event"))
+            event_filter = self._filter_of(scope)
+            if event_filter not in self._counts:
+                label.clear()
+                work = partial(count_events, source, event_filter)
+                try:
+                    count = await run_with_progress(work, progress=lambda _done: None, pause_s=UI_PAUSE_S)
+                except ExportError:
+                    return  # the preview says why
+                self._counts[event_filter] = count
+            label.setText(count_text(self._counts[event_filter], "event"))
             self._show_size()
 
     def _changed(self) -> None:
         self.path.setText(str(Path(self.path.text()).with_suffix(self.format.suffix)))
         self.is_utc.setEnabled(self.format.has_zone)
         self.is_utc.setToolTip("" if self.format.has_zone else "This format always uses UTC")
+        self.has_periodic.setEnabled(self.format.has_events)
+        self.has_periodic.setToolTip("" if self.format.has_events else "Raw messages always include them")
+        self.periodic_note.setText(PERIODIC_LEFT_OUT if self.scope.event_filter.hidden_types >= PERIODIC_TYPES else "")
         self._show_preview()
+        self._run("count", self._count())
 
     def _show_preview(self) -> None:
         self.write.setEnabled(False)
@@ -231,7 +244,8 @@ class ExportDialog(WritingDialog):
         form = make_form()
         add_row(form, "Events", self.scopes[0], radio_rows(zip(self.scopes, self.counts, strict=True)))
         add_row(form, "Format", self.formats)
-        add_row(form, "Options", self.is_utc)
+        options = stacked(row_of(self.is_utc, self.has_periodic), self.periodic_note, spacing=0)
+        add_row(form, "Options", self.is_utc, options)
         parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
         dropped = source_of(self._source).dropped
         if dropped:
@@ -240,10 +254,16 @@ class ExportDialog(WritingDialog):
                 "The file notes this."
             )
             parts.append(make_label(sentence, kind="dim"))
-        self.lay_out(form, *parts, choices=(*self.scopes, self.formats, self.is_utc), left=(self.copy, self.size_note))
+        self.lay_out(
+            form,
+            *parts,
+            choices=(*self.scopes, self.formats, self.is_utc, self.has_periodic),
+            left=(self.copy, self.size_note),
+        )
         scopes.buttonClicked.connect(self._changed)
         self.formats.chosen.connect(self._changed)
         self.is_utc.clicked.connect(self._changed)
+        self.has_periodic.clicked.connect(self._changed)
         self.copy.clicked.connect(self._copy)
 
 

@@ -157,7 +157,10 @@ class TimelinePanel(QWidget):
         """Return what can be exported, the most specific first."""
         view, scopes = self._view, []
         entry = self.incidents.entry_at(self.incident_list.currentIndex())
-        if entry is not None and entry.incident is not None and self.header.tab is not Tab.ALL:
+        if (story := view.story) is not None:
+            during = EventFilter(since_ns=story.range_ns[0], until_ns=story.range_ns[1])
+            scopes.append(ExportScope("This incident", during))
+        elif entry is not None and entry.incident is not None and self.header.tab is not Tab.ALL:
             name = f"Selected incident: {entry.strong.rstrip('.')}"
             scopes.append(ExportScope(name, self.incidents.events_filter(entry)))
         listed = self.header.filter

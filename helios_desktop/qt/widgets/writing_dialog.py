@@ -5,7 +5,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QFileInfo, QStandardPaths
+from PySide6.QtCore import QFileInfo, QStandardPaths, QUrl
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import (
     QFileDialog,
     QFormLayout,
@@ -19,6 +20,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
@@ -49,6 +51,7 @@ class WritingDialog(ModalDialog):
     """A dialog that writes a file in `tasks`. Open it with `open()`; it cannot be closed while it writes.
 
     Subclasses fill it with `lay_out`. `make_writer` returns the function that writes the file as selected.
+    Afterwards, *Open* shows the file in the program that the system has for it.
     """
 
     def __init__(
@@ -65,6 +68,8 @@ class WritingDialog(ModalDialog):
         self.message = make_note()
         self.write = QPushButton("Save")
         self.cancel = QPushButton("Close")
+        self.open_file = QPushButton("Open")
+        self._written: Path | None = None
         self._browse = QPushButton("Choose…")
 
     def reject(self) -> None:
@@ -108,7 +113,9 @@ class WritingDialog(ModalDialog):
         add_row(form, "File", self.path, file)
         self.body.setSpacing(PAD)
         self.body.addLayout(stacked(form, *parts, self.message, spacing=PAD))
-        self.add_buttons(self.cancel, self.write, left=(*left, self.progress))
+        self.add_buttons(self.cancel, self.open_file, self.write, left=(*left, self.progress))
+        self.open_file.hide()
+        self.open_file.clicked.connect(self._open_written)
         self.path.textChanged.connect(self._path_changed)
         self._browse.clicked.connect(self.choose_file)
         self.cancel.clicked.connect(self.reject)
@@ -119,6 +126,8 @@ class WritingDialog(ModalDialog):
         sentence, kind = "No file was written.", "problem"
         try:
             sentence, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
+            # Not every system has a program for recordings. They are in the list of recent ones instead.
+            self._written = None if path.suffix == RECORDING_SUFFIX else path.absolute()
         except WritingError as error:
             sentence, kind = str(error), "dim" if error.is_cancelled else "problem"
             if self._is_cancelled and not error.is_cancelled:  # reading the recording was interrupted
@@ -126,6 +135,10 @@ class WritingDialog(ModalDialog):
         finally:
             self._set_writing(is_writing=False)
             self._show_message(sentence, kind=kind)
+
+    def _open_written(self) -> None:
+        if self._written is not None and not QDesktopServices.openUrl(QUrl.fromLocalFile(str(self._written))):
+            self._show_message(f"Cannot open {self._written}: no program is set for this file type.", kind="problem")
 
     def _show_progress(self, done: float) -> None:
         self.progress.setValue(round(done * _PROGRESS_STEPS))
@@ -138,8 +151,12 @@ class WritingDialog(ModalDialog):
         self.progress.setValue(0)
         self.cancel.setText("Cancel" if is_writing else "Close")
         if is_writing:
+            self._written = None
             self._show_message("")
             self.cancel.setFocus()
+        self.open_file.setVisible(self._written is not None)
+        if self._written is not None:
+            self.open_file.setFocus()
 
     def _show_message(self, sentence: str, *, kind: str = "dim") -> None:
         self.message.setText(sentence)
