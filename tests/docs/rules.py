@@ -33,7 +33,7 @@ def rules_page() -> str:
 
 
 def _section(rule: Rule) -> str:
-    names = ("host", "member_id", "endpoint")
+    names = ("host", "member_id", "other_id", "endpoint")
     words = {**_WORDS, **{name: name.upper() for name in names}, **CAPABILITIES.programs, "period": "-S SINCE -U UNTIL"}
     headline = rule.describe(Finding(nodes=("MEMBER",), text="", detail="…")).headline
     graphs = ", ".join(graph.title for graph in rule.graphs if isinstance(graph, Graph))

@@ -24,7 +24,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
-from tests.core.export.reported import Element, read_page, section, sentences
+from tests.core.export.reported import Element, read_page
 from tests.gateway.http.browser import find_chromium
 
 MEASURE = """<!DOCTYPE html><title>measuring</title>
@@ -113,11 +113,10 @@ def chromium(folder: Path, *arguments: str) -> str:
 def test_report_of_the_demo_has_the_election(recorded: tuple[Path, str]) -> None:
     report, stopped = recorded
     page = read_page(report.read_text(encoding="utf-8"))
-    text = "\n".join(sentences(page))
-    line = rf"^\S+ {stopped} (is|was) (probably )?(stopped|unreachable); node\d took over; writes .* It was the leader"
-    assert re.search(line, text, re.MULTILINE), text
+    assert re.search(rf"{stopped} (is|was) (probably )?(stopped|unreachable)", page.one("div", class_="first").text)
+    assert re.search(r"node\d became leader", page.one("div", class_="first").text)
     assert page.one("span", class_="environment").text == "DEMO"
-    assert [name.text for name in section(page, "Timeline").all("bdi")] == ["node1", "node2", "node3"]
+    assert [name.text for name in page.all("div", class_="member")][:3] == ["node1", "node2", "node3"]
 
 
 def test_browser_finds_the_same_elements(recorded: tuple[Path, str], tmp_path: Path) -> None:

@@ -16,6 +16,7 @@ from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.formatting import moment
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import explain
@@ -57,6 +58,9 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     arguments = {name: shlex.quote(value) for name, value in values.items() if _is_safe_argument(value)}
     for observer in state.observers.values():
         arguments |= observer.capabilities.programs
+    arguments["other_id"] = shlex.quote(
+        next(filter(_is_safe_argument, _successor_ids(state, nodes)), "OTHER_MEMBER_ID")
+    )
     arguments["period"] = _period(incident.since_ns, over_ns)
     host = "" if _is_loopback(values["host"]) else arguments.get("host", "")
     return [
@@ -109,6 +113,13 @@ def _command(template: str, arguments: Mapping[str, str], host: str) -> str:
         return f"ssh {host} {command}"
     # Double quotes are easier to read, but the shell expands these characters within them.
     return f"ssh {host} " + (f'"{command}"' if set(command).isdisjoint('"$`\\!') else shlex.quote(command))
+
+
+def _successor_ids(state: ClusterState, nodes: Sequence[str]) -> Iterator[str]:
+    """Yield the ids of the other members that could become leader."""
+    for node, member in state.health.members.items():
+        if node not in nodes and node in state.members and member.role is Role.FOLLOWER and not member.label:
+            yield state.members[node].member_id
 
 
 def _is_loopback(host: str) -> bool:

@@ -30,12 +30,14 @@ def with_clues(incident: Incident, findings: Sequence[Finding], facts: Facts) ->
     found += _election(incident, facts)
     if incident.until_ns is not None:
         found += _kept_running(incident, facts)
-    is_lasting = incident.until_ns is None and incident.back_ns is None
+    writes = facts.writes.writes if incident.until_ns is None and incident.back_ns is None else None
+    is_slow = writes is Writes.SLOW or any(finding.cause == "slow_writes" for finding in findings)
     return replace(
         incident,
         clues=_merged(incident, found, facts.now_ns),
-        slow_s=incident.slow_s + any(finding.cause == "slow_writes" for finding in findings),
-        unknown_s=incident.unknown_s + (is_lasting and facts.writes.writes is Writes.UNKNOWN),
+        slow_s=incident.slow_s + is_slow,
+        unknown_s=incident.unknown_s + (writes is Writes.UNKNOWN),
+        saw_outage=incident.saw_outage or writes is Writes.STOPPED,
     )
 
 

@@ -136,7 +136,9 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         incident=incident,
         title=_capitalized(title, incident),
         duration=_duration(incident, until_ns, is_end_known=is_lasting or bool(over_ns)) if has_duration else "",
-        period=_period(incident, over_ns if has_end else None, zone) + _status(incident, is_open=incident is lasting),
+        period="Since " * (is_lasting and has_end)
+        + _period(incident, over_ns if has_end else None, zone)
+        + _status(incident, is_open=incident is lasting),
         label=incident.cause_text,
         span_ns=(since_ns, until_ns),
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),
@@ -168,7 +170,7 @@ def _words(incident: Incident) -> dict[str, str]:
 def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
     if until_ns - incident.since_ns < NS:
         return ""
-    length = age_text(until_ns - incident.since_ns)
+    length = age_text((until_ns // NS - incident.since_ns // NS) * NS)  # so that it fits the times of the period
     if not (is_end_known and incident.is_begin_seen):
         return f"for at least {length}"
     if incident.is_planned and "{duration}" not in incident.phrases[1] and (incident.until_ns or incident.back_ns):
@@ -219,7 +221,7 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
             return (
                 f"{why}. That left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
             )
-        if votes.left == votes.quorum < votes.voters and outage is None:
+        if votes.left == votes.quorum < votes.voters and outage is None and not incident.saw_outage:
             return f"{why}. One more failure would {'stop' if is_lasting else 'have stopped'} writes."
     return f"{why}."
 
@@ -233,6 +235,8 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         verb = "stopped" if outage.shortest_ns else "perhaps paused"
         where = "" if outage.is_proved else " on the members that responded"
         parts.append((outage.began_ns[1], f"{verb} for {outage.text}{where}"))
+    elif incident.saw_outage:
+        return Statement("Stopped at times.", "That outage belongs to another incident.")
     if parts:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
         return Statement(what, "" if outage is None else _outage_note(outage, incident.outages, is_lasting=is_lasting))
@@ -255,11 +259,7 @@ def _outage_note(outage: Outage, count: int, *, is_lasting: bool) -> str:
         return f"That was the longest of {count} interruptions."
     if not outage.is_leaderless:
         return ""
-    return (
-        "They stopped until there was a leader again."
-        if outage.shortest_ns
-        else "The election fell between two reports."
-    )
+    return "The cluster had no leader." if outage.shortest_ns else "The election fell between two reports."
 
 
 def _later_cause_ns(incident: Incident) -> int | None:

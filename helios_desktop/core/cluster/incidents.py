@@ -273,7 +273,7 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     ending = Ending.RESTARTED if has_restarted and not is_condition else Ending.RECOVERED
     if rule.is_permanent:
         ending = Ending.EXPIRED
-    return replace(incident, until_ns=max(back_ns, incident.since_ns), back_ns=None, ending=ending)
+    return replace(incident, until_ns=max(back_ns - rule.lingers_ns, incident.since_ns), back_ns=None, ending=ending)
 
 
 def _is_lasting(incident: Incident, findings: Sequence[Finding], facts: Facts) -> bool:

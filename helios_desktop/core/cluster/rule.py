@@ -34,7 +34,8 @@ class Step(NamedTuple):
 
     All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}` and `{at}`. A command
     can also contain the names in `Capabilities.programs`, and is left out if the source lacks one of them. `{period}`
-    is the options of journalctl for the time of the incident. After `ON_HOST`, a command runs on the member's machine.
+    is the options of journalctl for the time of the incident, `{other_id}` the id of a healthy follower.
+    After `ON_HOST`, a command runs on the member's machine.
     """
 
     what: str
@@ -49,6 +50,7 @@ class Graph:
     key:   never changed, because settings and recordings contain it
     value: takes the member's report; returns None if it has no such value
     high:  a higher value is drawn like a warning
+    is_low_bad: its extreme in an incident is the lowest value, not the peak
     """
 
     key: str
@@ -57,6 +59,7 @@ class Graph:
     explanation: str
     value: Callable[[MemberReport], float | None]
     high: float = math.inf
+    is_low_bad: bool = False
 
 
 Condition = Callable[[Facts], Iterable[Finding]]
@@ -90,6 +93,7 @@ class Rule:
     is_planned: it looks like maintenance: a calm line, without an alert
     disturbs:   writes that are slow or stopped while it lasts are its effect, however long it has lasted
     is_permanent: it cannot be undone. Its incident only expires
+    lingers_ns: for how long it is still found after it is over, which does not count for its duration
     is_about_network: the links between the members help to understand it
     """
 
@@ -110,6 +114,7 @@ class Rule:
     is_planned: bool = False
     disturbs: bool = False
     is_permanent: bool = False
+    lingers_ns: int = 0
     is_about_network: bool = False
 
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:

@@ -19,33 +19,23 @@ from jinja2 import DictLoader, Environment, StrictUndefined, Template
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
+from helios_desktop.core.cluster.incident_story import incident_story
 from helios_desktop.core.cluster.role_history import MAX_ROLE_SPANS
 from helios_desktop.core.cluster.series import SamplesError, restore_series, with_leading_gap
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
-from helios_desktop.core.export import incident_story
-from helios_desktop.core.export.incident_story import STORY_TYPES, RecordedPart, Story
+from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
-from helios_desktop.core.export.report_graphs import (
-    GRAPH_HEIGHT,
-    GRAPH_WIDTH,
-    Bar,
-    Curve,
-    Curves,
-    Range,
-    ReportGraph,
-    add_bar,
-    graph,
-    lane,
-    time_ticks,
-)
+from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, Range, chart
+from helios_desktop.core.export.report_summary import SUMMARY_TYPES, RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
 from helios_desktop.core.journal.files import new_recording, opened
 from helios_desktop.core.journal.manifest import Manifest, cluster_meta, find_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import Writer
-from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event import summary as event_summary
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import (
@@ -54,14 +44,12 @@ from helios_desktop.core.model.formatting import (
     count_text,
     duration_text,
     latency_text,
-    rate_text,
     signed_text,
 )
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.recordings.reprocess import refold_slices, slice_start
-from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import IsCancelled, Progress
@@ -72,12 +60,11 @@ MAX_RAW_LENGTH: Final = 4_000
 """How many characters of a raw message are shown."""
 MAX_STORY_EVENTS: Final = 10_000
 MAX_LINES: Final = 12
-MAX_LANES: Final = 20
+MAX_STORIES: Final = 5
+"""The most important incidents are told in full."""
 MAX_ROWS: Final = 100
-_MAX_LABELLED: Final = 3
-"""With more outages, the label of the longest would cover others."""
-_LABEL_WIDTH: Final = 35
-"""The width of a label in percent, on the narrowest screen. Without that room on the right, it is on the left."""
+_NAME_LENGTH: Final = 18
+"""How many characters of a name fit beside a lane or a line."""
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _NOTABLE: Final = frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL})
@@ -91,7 +78,7 @@ _SIGNS: Final = {
     "back": "M8 4A4 4 0 1 1 7.9 4Z",
     "gap": "M3 8H13",
 }
-"""The SVG paths of the signs of `incident_story.Line`."""
+"""The SVG paths of the signs of `report_summary.Line`."""
 _IMPORTANCE: Final = ("critical", "lost", "gap", "leader", "back")
 """If there are too many lines, the first of these stay."""
 
@@ -118,12 +105,15 @@ def write_report(
     since_ns: int | None = None,
     until_ns: int | None = None,
     event_filter: EventFilter | None = None,
+    about: tuple[str, int] | None = None,
 ) -> None:
     """Write the report of what `source` recorded in [since_ns, until_ns) to `path`. Call it in a thread.
 
     A `zone` of None is local time. `event_filter` selects the events that are listed with their evidence. `progress` is
     called with values from 0 to 1. An existing file is replaced. Raises `ExportError`, `ExportCancelled`,
     `RecordingError` or `PatternError`; then nothing was written.
+
+    about: the key of the incident that the report is about. Others in the range are then only listed
     """
     check_not_source(path, source)
     job = Job(progress, is_cancelled)
@@ -134,7 +124,9 @@ def write_report(
         span = _recorded_range(manifest, since_ns, until_ns)
         clock = Clock(zone, *span)
         reader = _with_current_events(reader, span, stack, job)
-        context = _template_values(reader, source, manifest, clock, span, event_filter or EventFilter(), job)
+        context = _template_values(
+            reader, source, manifest, clock, span, event_filter or EventFilter(), job, about=about
+        )
     try:
         with AtomicFile(path) as target:
             for part in render(context, clock):
@@ -190,6 +182,8 @@ def _template_values(
     span: Range,
     event_filter: EventFilter,
     job: Job,
+    *,
+    about: tuple[str, int] | None,
 ) -> dict[str, object]:
     missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
     parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
@@ -199,57 +193,62 @@ def _template_values(
         sessions.append(session)
         tails.append(tail)
     job.update(0.85)
-    story = incident_story.read_story(sessions, missing)
-    moments = incident_story.moments(story)
-    curves = Curves(span, [at_ns / NS for at_ns in moments])
+    summary = report_summary.read_summary(sessions, missing)
+    told = _told(summary, about)
+    stories = [incident_story(one.incident, _end_state(one, summary), clock.zone, one.end_ns) for one in told]
+    main = told[0].incident if len(told) == 1 else None
+    curves = [Curves(_overlap(story.range_ns, span), story.graphs) for story in stories]
+    overview = [] if main is not None else [Curves(span, ("latency", "commit_rate"))]
     for part, tail in zip(parts, tails, strict=True):
-        _read_samples(reader, part, tail, curves, job)
-    states = []
-    for at_ns in moments:
-        states.append(sessions[-1].end if at_ns == sessions[-1].until_ns else state_then(reader, at_ns))
-        job.step()
-    commits = next((curve for _key, curve in curves.of("commit_rate")), None)
-    rates = [None if commits is None else commits.values.get(at_ns / NS) for at_ns in moments]
-    nodes = sorted({node for session in sessions for node in session.end.members})
-    lanes = [(node, lane(node, sessions, story.incidents, span, clock)) for node in nodes[:MAX_LANES]]
+        _read_samples(reader, part, tail, curves + overview, job)
     # Without a time range, the index has the number of events.
     within = (None if span[0] == manifest.first_ns else span[0], None if span[1] - 1 == manifest.last_ns else span[1])
     events, note = _read_events(reader, replace(event_filter, since_ns=within[0], until_ns=within[1]), job)
-    lines = incident_story.lines(story)
+    lines = report_summary.lines(summary, main)
     shown = sorted(lines, key=lambda line: _IMPORTANCE.index(line.sign))[:MAX_LINES]
-    title, reason = incident_story.headline(story)
+    title, reason = report_summary.headline(summary)
     notes = [note for note in reader.notes() if note.at_ns < span[1] and (note.until_ns or note.at_ns) >= span[0]]
     is_simulated = any(session.end.is_simulated for session in sessions)
     return {
         "program": f"Helios Desktop {program_version()}",
         "cluster": manifest.cluster or source.stem,
         "environment": "DEMO" if is_simulated else manifest.environment,
-        "tint": story.end.health.level.value if story.is_open else "",
+        "tint": summary.end.health.level.value if summary.is_open and (main is None or main.until_ns is None) else "",
         "title": title,
         "reason": reason,
-        "server": story.end.server,
-        "has_data": story.has_leaders,
-        "figures": incident_story.figures(story),
+        "server": summary.end.server,
+        "is_about_one": main is not None,
+        "stories": [(story, chart(summary, own, clock, story)) for story, own in zip(stories, curves, strict=True)],
+        "overview": next((chart(summary, own, clock, None) for own in overview), None),
+        "names": short_names(node for session in sessions for node in session.end.members),
         "lines": sorted(shown, key=lambda line: line.at_ns),
         "more_lines": len(lines) - len(shown),
-        "lanes": lanes,
-        "more_lanes": max(0, len(nodes) - MAX_LANES),
-        "shades": _shades(story, span, clock),
-        "graphs": _graphs(commits, curves, rates, span),
-        "ticks": time_ticks(span, clock),
-        "moments": moments,
-        "compared": incident_story.compared(states, rates),
-        "checks": incident_story.checks(story, clock),
-        "source": _source_text(sessions, missing, story.end.server),
-        "blind_spot": story.end.health.blind_spot,
-        "latencies": _latency_table(curves, clock),
+        "source": _source_text(sessions, missing, summary.end.server),
+        "blind_spot": summary.end.health.blind_spot,
         "events_note": note,
         "events": events,
-        "gaps": _gap_table(story, clock),
-        "quality": _quality_table(sessions, story.end.server),
+        "gaps": _gap_table(summary, clock),
+        "quality": _quality_table(sessions, summary.end.server),
         "notes": notes[:MAX_ROWS],
         "origin": _origin_text(source, manifest, clock),
     }
+
+
+def _told(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
+    """Return the incidents that are told in full, oldest first."""
+    chosen = [one for one in summary.incidents if one.incident.key == about]
+    chosen = chosen or sorted(summary.incidents, key=report_summary.importance)[-MAX_STORIES:]
+    return sorted(chosen, key=lambda one: one.incident.since_ns)
+
+
+def _end_state(one: ReportedIncident, summary: RangeSummary) -> ClusterState:
+    """Return the last state of its session. What was open at the end of an earlier session was no longer watched."""
+    return one.session.end if one.session is summary.sessions[-1] else replace(one.session.end, open_incidents=())
+
+
+def _overlap(wanted: Range, span: Range) -> Range:
+    since_ns, until_ns = max(wanted[0], span[0]), min(wanted[1], span[1])
+    return (since_ns, until_ns) if since_ns < until_ns else span
 
 
 # --- Reading ----------------------------------------------------------------------------------------------------------
@@ -264,7 +263,7 @@ def _read_session(
     # If the run continues after the range, its last state is valid until the end of the range.
     until_ns = span[1] if is_last and not part.is_ended else part.last_ns
     found: list[Event] = []
-    wanted = EventFilter(types=STORY_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
+    wanted = EventFilter(types=SUMMARY_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
     for block in Search(reader, wanted).events():
         # Without the raw messages, which need much more memory than the rest.
         found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
@@ -299,7 +298,7 @@ def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Ma
             return found
 
 
-def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Curves, job: Job) -> None:
+def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Sequence[Curves], job: Job) -> None:
     rows = reader.connection.execute(
         "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
         (part.run.id, part.first_seq, part.last_seq),
@@ -312,9 +311,11 @@ def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: C
     _add_samples(curves, [tail])
 
 
-def _add_samples(curves: Curves, samples: Sequence[bytes]) -> None:
+def _add_samples(curves: Sequence[Curves], samples: Sequence[bytes]) -> None:
     with suppress(SamplesError):  # samples of another version; the graph has a gap there
-        curves.add(restore_series(one for one in samples if one))
+        store = restore_series(one for one in samples if one)
+        for one in curves:
+            one.add(store)
 
 
 def _read_events(reader: JournalReader, event_filter: EventFilter, job: Job) -> tuple[list[Event], str]:
@@ -356,74 +357,17 @@ def _shortened(observation: Observation) -> Observation:
     return replace(observation, text=observation.text[:MAX_RAW_LENGTH] + more)
 
 
-# --- Figures and tables -----------------------------------------------------------------------------------------------
+# --- Tables -----------------------------------------------------------------------------------------------------------
 
 
-def _shades(story: Story, span: Range, clock: Clock) -> list[Bar]:
-    """Return the outages, and the times that were not recorded, as backgrounds of the graphs."""
-    bars: list[Bar] = []
-    for gap in story.missing:
-        add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, "not recorded")
-    outages = [one for session in story.sessions for one in session.end.outages]
-    outages = [one for one in outages if (one.ended_ns or one.lasted_ns) >= span[0]]
-    for outage in outages:
-        times = outage.began_ns[0], outage.ended_ns or outage.lasted_ns
-        add_bar(bars, "stop", times, span, clock, "outage", length=outage.text)
-    longest = max((bar for bar in bars if bar.kind == "stop"), key=lambda bar: bar.width, default=None)
-    has_room = longest is not None and (longest.x >= _LABEL_WIDTH or longest.x + longest.width <= 100 - _LABEL_WIDTH)
-    if longest is not None and has_room and len(outages) <= _MAX_LABELLED:
-        longest.text = "outage"
-    return bars
-
-
-def _graphs(commits: Curve | None, curves: Curves, rates: Sequence[float | None], span: Range) -> list[ReportGraph]:
-    found = []
-    if commits is not None:
-        notes = [f"highest: {rate_text(commits.highest)}"]
-        if rates and rates[0] is not None and rates[-1] is not None:
-            before, after = rate_text(rates[0]), rate_text(rates[-1])
-            notes = [f"before: {before}", f"after: {after}"]
-        found.append(graph("Commits", notes, commits, rate_text))
-    for kind in ("peer", "rpc"):
-        slowest = Curve(span)
-        for key, curve in curves.of(kind):
-            if key.stat == "p99":
-                slowest.add_highest(curve)
-        if slowest.highest >= 0:
-            note = f"highest: {latency_text(slowest.highest)}"
-            found.append(graph("p99 latency", [note], slowest, latency_text))
-            break
-    return found
-
-
-def _latency_table(curves: Curves, clock: Clock) -> Table:
-    """Return the latencies per peer or, if no gateway reports them, per kind of RPC."""
-    found: dict[str, dict[str, Curve]] = {}
-    for key, curve in [*curves.of("peer")] or curves.of("rpc"):
-        found.setdefault(key.name, {})[key.stat] = curve
-    rows = []
-    for name, stats in found.items():
-        texts = (_latency_range(stats.get(stat)) for stat in ("p50", "p99"))
-        highest = max(stats.values(), key=lambda curve: curve.highest)
-        rows.append((name, *texts, clock.time(highest.highest_at_ns, 1)))
-    return _table(("To", "p50", "p99", "Highest at"), rows)
-
-
-def _latency_range(curve: Curve | None) -> str:
-    if curve is None:
-        return UNKNOWN
-    lowest, highest = latency_text(curve.lowest), latency_text(curve.highest)
-    return highest if lowest == highest else f"{lowest} to {highest}"
-
-
-def _gap_table(story: Story, clock: Clock) -> Table:
+def _gap_table(summary: RangeSummary, clock: Clock) -> Table:
     """Return what was not recorded, and what each gateway did not report."""
-    since_ns, until_ns = (story.sessions[0].since_ns, story.sessions[-1].until_ns) if story.sessions else (0, 0)
+    since_ns, until_ns = (summary.sessions[0].since_ns, summary.sessions[-1].until_ns) if summary.sessions else (0, 0)
     found: list[tuple[int, int, str, str, int | None]] = [
-        (gap.since_ns, gap.until_ns, "everything", incident_story.gap_reason(gap), gap.lost or None)
-        for gap in story.missing
+        (gap.since_ns, gap.until_ns, "everything", report_summary.gap_reason(gap), gap.lost or None)
+        for gap in summary.missing
     ]
-    for session in story.sessions:
+    for session in summary.sessions:
         for gap in session.end.gaps:
             end_ns = session.until_ns if gap.until_ns is None else gap.until_ns
             if gap.since_ns < until_ns and end_ns >= since_ns:
@@ -510,8 +454,9 @@ def _template() -> Template:
     environment.globals.update(
         count_text=count_text,
         duration_text=duration_text,
-        summary=summary,
+        summary=event_summary,
         signs=_SIGNS,
+        fits=lambda name: len(name) <= _NAME_LENGTH,
         graph_width=GRAPH_WIDTH,
         graph_height=GRAPH_HEIGHT,
     )

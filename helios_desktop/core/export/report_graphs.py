@@ -1,32 +1,44 @@
-"""The timeline of an incident report: leader lanes and graphs on one time axis.
+"""The charts of a report: leader lanes, graphs and numbered marks on one time axis.
 
-Horizontal positions are percentages of the time range, so that the timeline fits any width while its text keeps its
+Horizontal positions are percentages of the time range, so that a chart fits any width while its text keeps its
 size. The memory that it uses does not grow with the length of the recording.
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import accumulate
 from typing import Final, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
 from helios_desktop.core.cluster.health import LOST
+from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.cluster.role_history import role_intervals
+from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import SeriesKey, SeriesStore
-from helios_desktop.core.export.incident_story import RecordedPart, ReportedIncident
-from helios_desktop.core.model.formatting import Clock, duration_text, split_unit
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
+from helios_desktop.core.model.formatting import Clock, amount_text, duration_text, latency_text
+from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.timestamps import NS
 
 COLUMNS: Final = 600
+MAX_LANES: Final = 20
 GRAPH_WIDTH: Final = 1_000
 GRAPH_HEIGHT: Final = 100
 """The units of a path, which is stretched to the width and height of its graph."""
-MAX_CURVES: Final = 200
-_MAX_GAP_S: Final = 3 * STATUS_PERIOD_S
-"""No line connects samples that are further apart."""
+MAX_CURVES: Final = 60
+_MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
+"""No line connects samples that are further apart, also if their series has no break there."""
+_LOG_RATIO: Final = 20
+"""The scale is logarithmic if the peak is this many times the median."""
+_NAME_GAP: Final = 16
+_MARK_GAP: Final = 3.2
+"""The least distance of the names of lines, and of numbered marks, in percent."""
+_MAX_LINES: Final = 9
 _TICKS_S: Final = (
     *(1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 10_800, 21_600, 43_200),
     *(86_400, 172_800, 604_800, 2_592_000, 31_536_000),
@@ -70,7 +82,7 @@ def time_ticks(span: Range, clock: Clock) -> list[Tick]:
 
 @dataclass(slots=True)
 class Bar:
-    """A part of a lane, or a shade of the graphs. `kind` is a role, "lost" or "unrecorded"."""
+    """A part of a lane, or a shade of the graphs. `kind` is a role, "lost", "affected", "stop" or "unrecorded"."""
 
     kind: str
     x: float
@@ -93,8 +105,10 @@ def lane(
             if role.reachability in LOST:
                 causes = (one.incident for one in own if one.incident.since_ns < until_ns and one.end_ns > since_ns)
                 kind, name = "lost", next((one.cause_text for one in causes), role.reachability.value)
-            if until_ns > since_ns:
-                add_bar(bars, kind, (since_ns, until_ns), span, clock, name)
+            elif kind == "leader" and role.term is not None:
+                name = f"leader, term {role.term}"
+            if min(until_ns, span[1]) > max(since_ns, span[0]):
+                add_bar(bars, kind, (max(since_ns, span[0]), min(until_ns, span[1])), span, clock, name)
     return bars
 
 
@@ -106,7 +120,7 @@ def add_bar(
     since_ns, last = times[0], bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
         x, since_ns, length = last.x, bars.pop().since_ns, ""
-    text = name if kind in ("leader", "lost") else ""
+    text = name if kind in ("leader", "lost", "affected") else ""
     title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {length or duration_text(times[1] - since_ns)}"
     width = round(max(end - x, _MIN_WIDTH), 2)
     bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns))
@@ -115,28 +129,23 @@ def add_bar(
 # --- Graphs -----------------------------------------------------------------------------------------------------------
 
 
-@dataclass
 class Curve:
-    """A graph with its minimum and maximum per column, so that it shows every peak.
+    """A line with its minimum and maximum per column, so that it shows every peak."""
 
-    times_s: the times at which the exact value is needed; `values` has those that are known
-    """
-
-    span: Range
-    times_s: Sequence[float] = ()
-    values: dict[float, float] = field(default_factory=dict)
-    lowest: float = math.inf
-    highest: float = -math.inf
-    highest_at_ns: int = 0
-    _last_s: float = -math.inf
-
-    def __post_init__(self) -> None:
-        self._low, self._high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
+    def __init__(self, span: Range) -> None:
+        self._span = span
+        self._last_s = -math.inf
+        self.low, self.high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
         self._is_connected = np.zeros(COLUMNS, dtype=np.bool_)
+
+    @property
+    def columns(self) -> list[int]:
+        """The columns that have a value."""
+        return list(map(int, np.flatnonzero(np.isfinite(self.low))))
 
     def add(self, times_s: Array, values: Array, breaks_s: Array) -> None:
         """Add samples, oldest first. A new line begins at each time in `breaks_s`, and after a long gap."""
-        since_s, until_s = self.span[0] / NS, self.span[1] / NS
+        since_s, until_s = self._span[0] / NS, self._span[1] / NS
         is_within = (times_s >= since_s) & (times_s < until_s)
         times_s, values = times_s[is_within], values[is_within]
         if not len(times_s):
@@ -145,77 +154,104 @@ class Curve:
         is_connected &= ~np.isin(times_s, breaks_s)
         self._last_s = float(times_s[-1])
         columns = ((times_s - since_s) / (until_s - since_s) * COLUMNS).astype(np.int64)
-        is_first = np.isinf(self._low[columns]) & (np.diff(columns, prepend=-1) > 0)
+        is_first = np.isinf(self.low[columns]) & (np.diff(columns, prepend=-1) > 0)
         self._is_connected[columns[is_first]] = is_connected[is_first]
-        np.minimum.at(self._low, columns, values)
-        np.maximum.at(self._high, columns, values)
-        self.lowest = min(self.lowest, float(values.min()))
-        peak = int(values.argmax())
-        if values[peak] > self.highest:
-            self.highest, self.highest_at_ns = float(values[peak]), int(times_s[peak] * NS)
-        for at_s in self.times_s:
-            last = int(np.searchsorted(times_s, at_s, side="right")) - 1
-            if last >= 0 and at_s - times_s[last] <= STATUS_PERIOD_S + 1:
-                self.values[at_s] = float(values[last])
+        np.minimum.at(self.low, columns, values)
+        np.maximum.at(self.high, columns, values)
 
-    def add_highest(self, other: "Curve") -> None:
-        """Show the higher value of both graphs in each column."""
-        self._is_connected &= other._is_connected | np.isinf(other._high)
-        self._is_connected |= np.isinf(self._high) & other._is_connected
-        self._low = self._high = np.maximum(self._high, other._high)
-        if other.highest > self.highest:
-            self.highest, self.highest_at_ns = other.highest, other.highest_at_ns
-
-    def path(self, top: float) -> str:
-        """Return the SVG path below this maximum."""
-        points, is_after_point = [], False
-        for column in np.flatnonzero(np.isfinite(self._low)).tolist():
+    def path(self, y_of: Callable[[float], float]) -> str:
+        """Return the SVG path. `y_of` returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
+        points: list[str] = []
+        for column in self.columns:
             x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
-            joint = "L" if is_after_point and self._is_connected[column] else "M"
-            low, high = (GRAPH_HEIGHT * (1 - float(ends[column]) / top) for ends in (self._low, self._high))
+            joint = "L" if points and self._is_connected[column] else "M"
+            low, high = y_of(self.low[column]), y_of(self.high[column])
             points.append(f"{joint}{x:.1f} {low:.1f}" + (f"V{high:.1f}" if high < low - 0.05 else "h0.1"))
-            is_after_point = True
         return "".join(points)
 
 
-class Curves:
-    """All graphs of a report. `times_s` are those for which the exact values are needed."""
+class Plot(NamedTuple):
+    """What a graph shows: the series of the first of `kinds` that has any."""
 
-    def __init__(self, span: Range, times_s: Sequence[float]) -> None:
-        self._span = span
-        self._times_s = times_s
+    title: str
+    unit: str
+    kinds: tuple[str, ...]
+    high: float = math.inf
+    is_low_bad: bool = False
+
+    def text(self, value: float) -> str:
+        """Return a value with its unit."""
+        return latency_text(value) if self.unit == "ms" else amount_text(value, self.unit)
+
+
+PLOTS: Final = {
+    "latency": Plot("Round trip", "ms", ("round_trip", "peer", "rpc")),
+    "commit_rate": Plot("Commits", "/s", ("commit_rate",), is_low_bad=True),
+    "lag": Plot("Lag", "", ("lag",)),
+    "term": Plot("Term", "", ("term",)),
+} | {key: Plot(one.title, one.unit, ("measured",), one.high, one.is_low_bad) for key, one in GRAPHS.items()}
+
+
+class Curves:
+    """The lines of the graphs with these keys, within a time range."""
+
+    def __init__(self, span: Range, keys: Sequence[str]) -> None:
+        self.span = span
+        self.keys = [key for key in keys if key in PLOTS]
         self._curves: dict[SeriesKey, Curve] = {}
 
-    def add(self, book: SeriesStore) -> None:
+    def add(self, store: SeriesStore) -> None:
         """Add the samples of these series."""
-        for key, series in book.items():
-            if key.kind not in ("rpc", "peer", "commit_rate") or key.stat not in ("p50", "p99", "value") or key.rpc:
+        for key, series in store.items():
+            is_wanted = any(
+                key.kind in PLOTS[one].kinds and (key.kind != "measured" or key.name == one) for one in self.keys
+            )
+            if not is_wanted or key.stat not in ("p99", "value") or key.rpc:
                 continue
-            if key in self._curves or len(self._curves) < MAX_CURVES:
-                curve = self._curves.setdefault(key, Curve(self._span, self._times_s))
-                curve.add(series.times_s, series.values, series.breaks_s)
+            if key not in self._curves and len(self._curves) < MAX_CURVES:
+                self._curves[key] = Curve(self.span)
+            if key in self._curves:
+                self._curves[key].add(series.times_s, series.values, series.breaks_s)
 
-    def of(self, kind: str) -> Iterator[tuple[SeriesKey, Curve]]:
-        """Yield the graphs of one kind as the leader reported them, or another gateway if no leader did."""
-        found = sorted((key.observer, key, curve) for key, curve in self._curves.items() if key.kind == kind)
-        return ((key, curve) for observer, key, curve in found if observer == found[0][0] and curve.highest >= 0)
+    def of(self, graph_key: str) -> list[tuple[SeriesKey, Curve]]:
+        """Return the lines of a graph. Latencies are those that the leader reported, if it did."""
+        for kind in PLOTS[graph_key].kinds:
+            found = [(key, curve) for key, curve in self._curves.items() if key.kind == kind and curve.columns]
+            if kind == "measured":
+                found = [(key, curve) for key, curve in found if key.name == graph_key]
+            elif kind != "commit_rate":
+                found = [(key, curve) for key, curve in found if key.observer == min(one.observer for one, _ in found)]
+            if found:
+                return found[:_MAX_LINES]
+        return []
 
 
-class ReportGraph(NamedTuple):
-    """One graph: its name, notes about it, its path, and the labels of its axis from top to bottom."""
+class Scale(NamedTuple):
+    """A vertical axis. It is logarithmic unless it begins at 0."""
 
-    name: str
-    notes: Sequence[str]
-    path: str
-    labels: Sequence[str]
+    bottom: float
+    top: float
 
+    @classmethod
+    def of(cls, values: Array, *, can_be_log: bool) -> "Scale":
+        """Return an axis that includes all values."""
+        peak, median = float(values.max()), float(np.median(values))
+        if can_be_log and values.min() > 0 and peak > _LOG_RATIO * median:
+            return cls(10.0 ** math.floor(math.log10(values.min())), 10.0 ** math.ceil(math.log10(peak)))
+        return cls(0, _round_up(1.05 * peak))
 
-def graph(name: str, notes: Sequence[str], curve: Curve, text: Callable[[float], str]) -> ReportGraph:
-    """Draw a curve and its axis."""
-    top = _round_up(1.2 * curve.highest)
-    highest, middle = text(top), text(top / 2)
-    value, unit = split_unit(middle)
-    return ReportGraph(name, notes, curve.path(top), [highest, value if highest.endswith(unit) else middle, "0"])
+    def y(self, value: float) -> float:
+        """Return the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
+        share = math.log(value / self.bottom, self.top / self.bottom) if self.bottom else value / self.top
+        return round(GRAPH_HEIGHT * (1 - share), 2)
+
+    @property
+    def ticks(self) -> list[float]:
+        """The values with a label, from top to bottom."""
+        if not self.bottom:
+            return [self.top, self.top / 2, 0]
+        decades = round(math.log10(self.top / self.bottom))
+        return [self.top / 10**decade for decade in range(0, decades + 1, math.ceil(decades / 4))]
 
 
 def _round_up(highest: float) -> float:
@@ -223,3 +259,121 @@ def _round_up(highest: float) -> float:
         return 1.0
     magnitude = 10.0 ** math.floor(math.log10(highest))
     return next(step * magnitude for step in _AXIS_MAXIMA if step * magnitude >= highest * 0.999_999)
+
+
+@dataclass(slots=True)
+class DrawnLine:
+    """A line, and its name at the height `y`. `colour` is None unless it is that of a member."""
+
+    name: str
+    path: str
+    y: float
+    colour: MemberColour | None
+
+
+class ReportGraph(NamedTuple):
+    """One graph.
+
+    extreme, word, usual: the texts beside it, such as `1.8 s`, `peak` and `usually 4.6 ms`
+    ticks:     the positions and labels of the axis
+    threshold: the position and label of the value above which lines are a warning; None unless one gets there
+    """
+
+    title: str
+    extreme: str
+    word: str
+    usual: str
+    lines: Sequence[DrawnLine]
+    ticks: Sequence[tuple[float, str]]
+    threshold: tuple[float, str] | None
+    is_log: bool
+
+
+def graph(
+    key: str, curves: Curves, state: ClusterState, colours: Mapping[str, MemberColour], during: Range | None
+) -> ReportGraph | None:
+    """Draw a graph; None without data. The usual value is the median before `during`, the time of an incident."""
+    plot, found = PLOTS[key], curves.of(key)
+    if not found:
+        return None
+    lows, highs = np.array([curve.low for _, curve in found]), np.array([curve.high for _, curve in found])
+    scale = Scale.of(np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]]), can_be_log=plot.unit == "ms")
+    first = 0 if during is None else min(COLUMNS - 1, int(percent(during[0], curves.span) / 100 * COLUMNS))
+    is_low = plot.is_low_bad and during is not None
+    since, before = (lows if is_low else highs)[:, first:], highs[:, : first if during else COLUMNS]
+    since, before = since[np.isfinite(since)], before[np.isfinite(before)]
+    lines: list[DrawnLine] = []
+    for series, curve in found:
+        observer = state.observers.get(series.observer) if series.kind == "measured" else None
+        name = (observer and observer.node) or (series.observer if series.kind == "measured" else series.name)
+        y = scale.y(curve.high[curve.columns[-1]])
+        is_named = all(one.name != (name or "cluster") for one in lines)
+        lines.append(DrawnLine((name or "cluster") * is_named, curve.path(scale.y), y, colours.get(name)))
+    named = sorted((one for one in lines if one.name), key=lambda one: one.y)
+    for line, y in zip(named, spread([one.y for one in named], _NAME_GAP), strict=True):
+        line.y = y
+    is_high = highs.max() > plot.high > scale.bottom
+    return ReportGraph(
+        plot.title,
+        plot.text(float(since.min() if is_low else since.max())) if len(since) else "",
+        "lowest" if is_low else "peak",
+        f"usually {plot.text(float(np.median(before)))}" if len(before) else "",
+        lines,
+        [(scale.y(value), plot.text(value) if value else "0") for value in scale.ticks],
+        (scale.y(plot.high), f"high above {plot.text(plot.high)}") if is_high else None,
+        bool(scale.bottom),
+    )
+
+
+def spread(positions: Sequence[float], gap: float) -> list[float]:
+    """Return rising positions in percent, moved so that they are `gap` apart and at most 100."""
+    moved = list(accumulate(positions, lambda before, one: max(one, before + gap)))
+    return [round(min(one, 100 - gap * (len(moved) - 1 - number)), 2) for number, one in enumerate(moved)]
+
+
+# --- Charts -----------------------------------------------------------------------------------------------------------
+
+
+class Chart(NamedTuple):
+    """Lanes and graphs. `marks` has the position of each moment, and that of its number."""
+
+    lanes: Sequence[tuple[str, Sequence[Bar]]]
+    more_lanes: int
+    graphs: Sequence[ReportGraph]
+    shades: Sequence[Bar]
+    ticks: Sequence[Tick]
+    marks: Sequence[tuple[float, float]]
+
+
+def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentStory | None) -> Chart:
+    """Draw the range of `curves`, with the marks of an incident if it is about one."""
+    span = curves.span
+    nodes = sorted({node for session in summary.sessions for node in session.end.members})
+    lanes = [(node, lane(node, summary.sessions, summary.incidents, span, clock)) for node in nodes[:MAX_LANES]]
+    for node, bars in lanes:
+        if story is not None and node in story.incident.nodes and all(bar.kind != "lost" for bar in bars):
+            add_bar(bars, "affected", story.span_ns, span, clock, story.label)
+    colours, during = member_colours(nodes), None if story is None else story.span_ns
+    graphs = [found for key in curves.keys if (found := graph(key, curves, summary.end, colours, during))]
+    marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]
+    return Chart(
+        lanes,
+        len(nodes) - len(lanes),
+        graphs,
+        _shades(summary, span, clock),
+        time_ticks(span, clock),
+        list(zip(marks, spread(marks, _MARK_GAP), strict=True)),
+    )
+
+
+def _shades(summary: RangeSummary, span: Range, clock: Clock) -> list[Bar]:
+    """Return the outages, and the times that were not recorded, as backgrounds of the graphs."""
+    bars: list[Bar] = []
+    for gap in summary.missing:
+        if gap.since_ns < span[1] and gap.until_ns > span[0]:
+            add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, "not recorded")
+    for outage in (one for session in summary.sessions for one in session.end.outages):
+        times = outage.began_ns[0], outage.ended_ns or outage.lasted_ns
+        if times[0] < span[1] and times[1] >= span[0]:
+            add_bar(bars, "stop", times, span, clock, "outage", length=outage.text)
+    return bars

@@ -245,7 +245,7 @@ class Clock:
     """Formats the times of one report. A `zone` of None is local time."""
 
     def __init__(self, zone: tzinfo | None, since_ns: int, until_ns: int) -> None:
-        self._zone = zone
+        self.zone = zone
         self._since_ns = since_ns
         self._until_ns = until_ns
         first, last = self.moment(since_ns), self.moment(until_ns)
@@ -256,29 +256,29 @@ class Clock:
     def zone_name(self) -> str:
         """`UTC` or `Europe/Berlin (UTC+01:00)`, with both offsets if the clocks change within the range."""
         first, last = (_offset(self.moment(at_ns)) for at_ns in (self._since_ns, self._until_ns))
-        name = "" if self._zone is None else str(self._zone)
+        name = "" if self.zone is None else str(self.zone)
         if name == "UTC":
             return name
         offsets = first if first == last else f"{first}, later {last}"
         if "/" not in name:
-            return f"local time ({offsets})" if self._zone is None else offsets
+            return f"local time ({offsets})" if self.zone is None else offsets
         return f"{name} ({offsets})"
 
     def moment(self, at_ns: int) -> datetime:
         """Return the time as a `datetime` in the report's zone."""
-        return moment(at_ns, self._zone)
+        return moment(at_ns, self.zone)
 
     def time(self, at_ns: int, digits: int = 3) -> str:
         """Return `12:03:04.120`, with the date if the range spans several days. `digits` are those of the seconds.
 
         If the clocks change within the range, each time has its UTC offset, because one hour occurs twice.
         """
-        text = time_text(at_ns, self._zone, digits=digits, with_zone=self._has_offsets)
+        text = time_text(at_ns, self.zone, digits=digits, with_zone=self._has_offsets)
         return self.moment(at_ns).strftime(self._date) + text
 
     def full(self, at_ns: int) -> str:
         """Return `2026-11-26 12:03:04.120 UTC`."""
-        return date_time_text(at_ns, self._zone, digits=3, with_zone=True)
+        return date_time_text(at_ns, self.zone, digits=3, with_zone=True)
 
     def span(self) -> str:
         """Return the range as a title: `23 December 2026, 03:10 to 03:26 UTC`.
@@ -302,7 +302,7 @@ class Clock:
         """Return the label of a tick on the time axis, without parts that are the same for all ticks."""
         at = self.moment(at_ns)
         has_date = self._date and step_s < 86_400 and not (at.hour or at.minute or at.second)
-        return (f"{at:%m-%d} " if has_date else "") + tick_time_text(at_ns, step_s, self._zone)
+        return (f"{at:%m-%d} " if has_date else "") + tick_time_text(at_ns, step_s, self.zone)
 
 
 def _offset(at: datetime, zone: Zone = None) -> str:

@@ -126,6 +126,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     back_ns:      while it is open: since when it has seemed to be over
     is_begin_seen: False if it was found as soon as the monitor could see the cluster, so that it may be older
     slow_s, unknown_s: for how many seconds writes were slow, and for how many it is unknown whether they worked
+    saw_outage:   writes were stopped while it lasted, also if that belongs to another incident
     clues:        what was observed, oldest first
     """
 
@@ -152,6 +153,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     is_begin_seen: bool = True
     slow_s: int = 0
     unknown_s: int = 0
+    saw_outage: bool = False
     clues: tuple[Clue, ...] = ()
 
     @property

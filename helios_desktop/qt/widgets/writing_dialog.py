@@ -127,7 +127,7 @@ class WritingDialog(ModalDialog):
         try:
             sentence, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
             # Not every system has a program for recordings. They are in the list of recent ones instead.
-            self._written = None if path.suffix == RECORDING_SUFFIX else path.absolute()
+            self._written = None if path.suffix == RECORDING_SUFFIX else path
         except WritingError as error:
             sentence, kind = str(error), "dim" if error.is_cancelled else "problem"
             if self._is_cancelled and not error.is_cancelled:  # reading the recording was interrupted
@@ -137,7 +137,9 @@ class WritingDialog(ModalDialog):
             self._show_message(sentence, kind=kind)
 
     def _open_written(self) -> None:
-        if self._written is not None and not QDesktopServices.openUrl(QUrl.fromLocalFile(str(self._written))):
+        if self._written is not None and not QDesktopServices.openUrl(
+            QUrl.fromLocalFile(str(self._written.absolute()))
+        ):
             self._show_message(f"Cannot open {self._written}: no program is set for this file type.", kind="problem")
 
     def _show_progress(self, done: float) -> None:

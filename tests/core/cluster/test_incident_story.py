@@ -113,3 +113,10 @@ def test_cause_that_follows_a_partition_has_its_own_time() -> None:
     story = incident_story(incident, state, UTC)
     assert next(one.at_ns for one in story.marks if one.what == "A second leader appeared") > truth.zero_ns
     assert story.duration == ""
+
+
+def test_writes_did_not_continue_if_another_incident_stopped_or_slowed_them() -> None:
+    _truth, (links, _killed), state = lab_incidents("followers-cut")
+    assert incident_story(links, state, UTC).impact.what == "Stopped at times."
+    _truth, incidents, state = lab_incidents("killed-follower-and-slow-disk")
+    assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for about 3") for one in incidents)

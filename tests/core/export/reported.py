@@ -194,6 +194,6 @@ def section(page: Element, heading: str) -> Element:
 
 
 def sentences(page: Element) -> list[str]:
-    """Return the lines of *What happened*, each with its time."""
-    lines = section(page, "What happened").all("li")
+    """Return the lines of *What happened* or *Also in this range*, each with its time."""
+    lines = [li for part in page.all("section", **{"aria-labelledby": "what-happened"}) for li in part.all("li")]
     return [f"{li.one('time').text} {li.one('span', class_='sentence').text}" for li in lines]

@@ -8,22 +8,26 @@ from pathlib import Path
 from zoneinfo import ZoneInfo
 
 import pytest
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster import role_history
 from helios_desktop.core.export import report as report_module
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
-from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
 from tests.core.sources.etcd.captures import observations as etcd_observations
 from tests.core.sources.etcd.polled import without_metrics
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
-FIRST_PAGE = ["What happened", "Timeline", "What changed?", "What to check"]
-SECTIONS = [*FIRST_PAGE, "Latency", "Events and evidence", "Data quality"]
+STORY = ["Impact on writes", "Timeline", "Evidence", "What to do"]
+APPENDIX = ["Events and evidence", "Data quality"]
 
 
 def play_seconds(scene: Scene, seconds: int, leader: str = "node1", term: int = 1) -> None:
@@ -39,8 +43,8 @@ def lanes(page: Element) -> list[str]:
     return [bar.attributes["title"] for lane in page.all("div", class_="lane") for bar in lane.all("div", class_="bar")]
 
 
-def figures(page: Element) -> list[str]:
-    return [figure.text for figure in page.one("dl", class_="figures").all("div")]
+def headings(page: Element) -> list[str]:
+    return [h2.text for h2 in page.all("h2")]
 
 
 @pytest.fixture(scope="module")
@@ -52,36 +56,28 @@ def stopped(captures: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
-    assert [h2.text for h2 in page.all("h2")] == SECTIONS
+    assert headings(page) == STORY + APPENDIX
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
-    assert page.one("h1").text == "Writes may have paused for up to 5.7 s"
-    what = "node-1 was probably stopped; node-2 took over; writes may have paused for up to 5.7 s."
-    assert page.one("p", class_="reason").text == f"{what} At the end of this report, it seemed to be over."
-    assert figures(page) == [
-        "Longest outage Up to 5.7 s without a leader",
-        "Data lost None seen no member reported less than it had",
-        "Affected node-1 probably stopped",
-        "At the end Healthy node-2 is leader, term 3",
-    ]
-    assert sentences(page) == [f"08:00:01.5 {what} It was the leader. 2 of 3 votes were left, and a leader needs 2."]
-    changed = [row.text for row in section(page, "What changed?").all("tr")]
-    assert changed[:3] == ["08:00:00 08:00:07 08:00:36", "Leader node-1 node-2 node-2", "Term 2 3 3"]
-    check = section(page, "What to check").one("li")
-    assert check.text.startswith("node-1: Stopped")
-    assert check.one("code").text.count("journalctl ")
+    assert page.one("h1").text == "node-1 was probably stopped for 25 s"
+    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:26 UTC. It seems to be over."
+    why = "The process of the leader probably ended, and the other members elected a new leader."
+    assert page.one("p", class_="why").text == why
+    assert section(page, "Impact on writes").one("b").text == "Perhaps paused for up to 5.7 s."
+    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding"
+    assert "Start" not in section(page, "What to do").text
+    assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").one("code").text
     assert page.one("footer").text.startswith("Source: 3 gateways, 20 messages, 1 gap")
 
 
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
-    assert "leader, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
+    assert "leader, term 2, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
     assert "probably stopped, 08:00:06.742 to 08:00:26.743, 20.0\xa0s" in lanes(page)
     assert lanes(page)[-1] == "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s"
-    timeline = section(page, "Timeline")
-    assert [bdi.text for bdi in timeline.all("bdi")] == ["node-1", "node-2", "node-3"]
-    graphs = timeline.all("div", class_="graph")
-    assert [len(graph.all("div", class_="stop")) for graph in graphs] == [1, 1]
-    assert all(graph.one("path").attributes["d"].startswith("M") for graph in graphs)
+    chart = page.one("div", class_="chart")
+    assert [one.text for one in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
+    assert len(chart.all("span", class_="number")) == len(section(page, "Timeline").all("li")) == 3
+    assert len(chart.one("div", class_="graph").all("div", class_="stop")) == 1
 
 
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -96,7 +92,7 @@ def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: py
         scene.wait(5)
     assert len(scene.state.role_spans["node3"]) == 50
     page = report(record(tmp_path / "long.helios", scene.observations))
-    assert any(bar.startswith("leader, 08:00:00.000 to 08:01:00.000") for bar in lanes(page))
+    assert any(bar.startswith("leader, term 1, 08:00:00.000 to 08:01:00.000") for bar in lanes(page))
 
 
 def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:
@@ -125,13 +121,38 @@ def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
 
 def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     page = report(record(tmp_path / "etcd.helios", list(etcd_observations("slow_disk_of_leader"))))
-    assert page.one("h1").text == "Writes continued"
     assert "gateway" not in page.text.lower()
+    names = [one.text.split()[0] for one in page.all("div", class_="graph-name")]
+    assert names == ["WAL", "Late", "Commits"]
+    disk = page.all("div", class_="graph")[0]
+    assert disk.all("div", class_="level")[0].text == "1 s"
+    colours = {one.text: one.attributes["style"].rpartition(":")[2] for one in disk.all("bdi", class_="line")}
+    assert colours == {name: one.light for name, one in member_colours(["n1", "n2", "n3"]).items()}
+
+
+def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> None:
+    run = read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}")
+    seen = [replace(one, text=re.sub(r'"(n\d)"', r'"\1.eu-west-1.compute.internal"', one.text)) for one in run.product]
+    path = record(tmp_path / "two.helios", seen)
+    page = report(path)
+    assert page.one("h1").text == "Writes were slow"
+    assert [one.one("h2").text.split(" for ")[0] for one in page.all("article")] == [
+        "n3 had a slow disk",
+        "n1 was stopped",
+    ]
+    with opened(path) as reader:
+        key = next(
+            one.key for one in state_then(reader, run.truth.zero_ns + 30 * NS).open_incidents if one.cause == "stopped"
+        )
+    page = report(path, about=key)
+    assert page.one("h1").text.startswith("n1 was stopped for")
+    assert headings(page) == [*STORY, "Also in this range", *APPENDIX]
+    assert page.one("div", class_="first").text.count("eu-west-1") == 1
 
 
 def test_time_zone(stopped: Path) -> None:
     page = report(stopped, zone=ZoneInfo("Asia/Kolkata"))
-    assert sentences(page)[0].startswith("13:30:01.5 node-1")
+    assert section(page, "Timeline").all("time")[0].text == "13:30:01"
     assert page.one("p", class_="top").text.endswith("13:30:00 to 13:30:36 UTC+05:30")
     assert page.all("time")[0].attributes["datetime"] == "2027-01-15T13:30:01.558+05:30"
 
@@ -139,19 +160,19 @@ def test_time_zone(stopped: Path) -> None:
 def test_range_that_begins_within_an_incident(stopped: Path) -> None:
     page = report(stopped, since_ns=(START_S + 10) * NS, until_ns=(START_S + 20) * NS)
     assert page.one("header").classes() == {"degraded"}
-    assert page.one("h1").text == "Writes may have paused for up to 5.7 s"
-    assert "At the end of this report, it was not resolved." in page.one("header").text
+    assert page.one("h1").text.startswith("node-1 is probably stopped")
+    assert "Not resolved." in page.one("header").text
     assert "probably stopped, 08:00:10.000 to 08:00:20.000, 10.0\xa0s" in lanes(page)
 
 
-def test_quiet_range_has_the_same_form(tmp_path: Path) -> None:
+def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
     scene = three_live()
     play_seconds(scene, 60)
     page = report(record(tmp_path / "quiet.helios", scene.observations))
-    assert [h2.text for h2 in page.all("h2")] == SECTIONS
+    assert headings(page) == APPENDIX
     assert page.one("h1").text == "No incidents"
     assert page.one("p", class_="reason").text == "node1 is leader, term 1."
-    assert "Nothing: no incident, no election, and no missing data." in section(page, "What happened").text
+    assert [one.text for one in page.all("bdi", class_="line")] == ["node2", "node3", "cluster"]
 
 
 @pytest.mark.parametrize("minutes", [None, 15])
@@ -160,7 +181,7 @@ def test_report_without_any_data(stopped: Path, tmp_path: Path, minutes: int | N
         page = report(record(tmp_path / "empty.helios"))
     else:
         page = report(stopped, since_ns=(START_S + 60 * minutes) * NS, until_ns=(START_S + 60 * minutes + 60) * NS)
-    assert [h2.text for h2 in page.all("h2")] == SECTIONS
+    assert headings(page) == []
     assert page.one("h1").text == "No data"
 
 
@@ -182,7 +203,7 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     assert any("No gateway reported a status for 30 min" in line for line in text), text
     assert text[-1] == "08:32:00.0 Nothing was recorded for 5 min. Helios Desktop was not running."
     assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
-    assert any(bar.startswith("leader, 08:37:00") for bar in lanes(page))
+    assert any(bar.startswith("leader, term 4, 08:37:00") for bar in lanes(page))
 
 
 def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path) -> None:
@@ -195,7 +216,7 @@ def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path
     seen = scene.observations
     page = report(record_with_a_hole(tmp_path / "hole.helios", seen[:before], seen[before:until], seen[until:]))
     assert "08:00:30.0 Nothing was recorded for 30.0 s. Disk full." in sentences(page)
-    assert figures(page)[-1].endswith("node3 is leader, term 6")
+    assert lanes(page)[-1].startswith("leader, term 6")
 
 
 def test_events_of_an_older_version_are_derived_again(stopped: Path, tmp_path: Path) -> None:
@@ -207,7 +228,7 @@ def test_events_of_an_older_version_are_derived_again(stopped: Path, tmp_path: P
         connection.execute("DELETE FROM event")
     before = old.read_bytes()
     page = report(old)
-    assert sentences(page) == sentences(report(stopped))
+    assert page.one("div", class_="first").text == report(stopped).one("div", class_="first").text
     assert page.one("p", class_="end").text.startswith("old.helios, ")
     assert old.read_bytes() == before
 
@@ -224,7 +245,7 @@ def test_filter_applies_to_the_listed_events(stopped: Path) -> None:
     events = section(page, "Events and evidence")
     assert [event.one("span", class_="type").text for event in events.all("li")] == ["term_change", "node_reachable"]
     assert "2 events. Only these types: node_reachable, term_change." in events.text
-    assert len(sentences(page)) == 1
+    assert page.one("h1").text.startswith("node-1 was")
     with pytest.raises(PatternError):
         report(stopped, event_filter=EventFilter(pattern="("))
 
@@ -262,7 +283,7 @@ def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
 
 def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.MAX_STORY_EVENTS", 1)
-    assert "Later incidents are left out." in section(report(stopped), "What happened").text
+    assert "Later incidents are left out." in report(stopped).text
 
 
 def test_cancelled_report_leaves_the_old_file(stopped: Path, tmp_path: Path) -> None:
@@ -308,4 +329,4 @@ def test_report_does_not_overwrite_its_source(stopped: Path) -> None:
 
 def test_report_says_what_was_not_seen_without_metrics(tmp_path: Path) -> None:
     page = report(record(tmp_path / "idle.helios", without_metrics().observations))
-    assert "No metrics from a, b and c. Without them" in section(page, "What to check").text
+    assert "No metrics from a, b and c. Without them" in page.one("p", class_="blind").text

@@ -5,7 +5,7 @@ from datetime import UTC
 import numpy as np
 import pytest
 
-from helios_desktop.core.export.report_graphs import COLUMNS, Bar, Curve, add_bar, graph, time_ticks
+from helios_desktop.core.export.report_graphs import COLUMNS, Bar, Curve, Scale, add_bar, spread, time_ticks
 from helios_desktop.core.model.formatting import Clock
 
 NS = 1_000_000_000
@@ -15,48 +15,45 @@ NO_BREAKS = np.array([])
 
 
 def curve(times_s: list[float], values: list[float], breaks_s: list[float] | None = None) -> Curve:
-    drawn = Curve(SPAN, (12.0, 100.0))
+    drawn = Curve(SPAN)
     drawn.add(np.array(times_s), np.array(values), np.array(breaks_s or []))
     return drawn
 
 
 def test_graph_shows_the_minimum_and_maximum_of_each_column() -> None:
     drawn = curve([1.1, 1.2, 1.3, 2.5], [5, 1, 9, 4])
-    assert (drawn.lowest, drawn.highest, drawn.highest_at_ns) == (1, 9, 1_300_000_000)
-    assert drawn.path(10) == "M2.5 90.0V10.0L4.2 60.0h0.1"
+    assert drawn.path(Scale(0, 10).y) == "M2.5 90.0V10.0L4.2 60.0h0.1"
 
 
-@pytest.mark.parametrize(("times_s", "breaks_s"), [([1, 6, 40, 45], []), ([1, 6, 11, 16], [11])])
+@pytest.mark.parametrize(("times_s", "breaks_s"), [([1, 6, 60, 65], []), ([1, 6, 11, 16], [11])])
 def test_no_line_across_a_gap(times_s: list[float], breaks_s: list[float]) -> None:
-    assert curve(times_s, [1, 1, 1, 1], breaks_s).path(2).count("M") == 2
+    assert curve(times_s, [1, 1, 1, 1], breaks_s).path(Scale(0, 2).y).count("M") == 2
 
 
 def test_samples_of_several_checkpoints_are_connected_unless_there_is_a_gap() -> None:
     drawn = curve([1, 6], [1, 1])
     drawn.add(np.array([11.0]), np.array([1.0]), NO_BREAKS)
-    assert drawn.path(2).count("M") == 1
+    assert drawn.path(Scale(0, 2).y).count("M") == 1
     drawn.add(np.array([60.0]), np.array([1.0]), NO_BREAKS)
-    assert drawn.path(2).count("M") == 2
-
-
-def test_exact_value_is_known_only_soon_after_a_sample() -> None:
-    assert curve([5, 10, 15], [1, 2, 3]).values == {12.0: 2.0}
+    assert drawn.path(Scale(0, 2).y).count("M") == 2
 
 
 def test_samples_outside_the_range_are_left_out() -> None:
     drawn = curve([-5, 5, COLUMNS + 1], [100, 2, 100])
-    assert (drawn.highest, drawn.path(4)) == (2, "M9.2 50.0h0.1")
+    assert drawn.path(Scale(0, 4).y) == "M9.2 50.0h0.1"
 
 
-def test_two_graphs_become_one_with_the_higher_values() -> None:
-    drawn = curve([1, 6], [1, 5])
-    drawn.add_highest(curve([1, 6, 11], [3, 2, 1]))
-    assert drawn.path(10) == "M2.5 70.0h0.1L10.8 50.0h0.1L19.2 90.0h0.1"
+@pytest.mark.parametrize(
+    ("values", "ticks"), [([200, 241], [300, 150, 0]), ([0], [1, 0.5, 0]), ([4, 5, 6, 770], [1000, 100, 10, 1])]
+)
+def test_axis_includes_the_peak_and_is_logarithmic_if_that_is_far_out(values: list[float], ticks: list[float]) -> None:
+    scale = Scale.of(np.array(values), can_be_log=True)
+    assert scale.ticks == ticks
+    assert all(0 <= scale.y(value) <= 100 for value in values)
 
 
-def test_axis_has_round_labels_with_one_unit() -> None:
-    for highest, labels in ((241.0, ["300", "150", "0"]), (0.0, ["1", "0.5", "0"])):
-        assert graph("", [], curve([1], [highest]), lambda value: f"{value:g}").labels == labels
+def test_names_of_lines_do_not_cover_each_other() -> None:
+    assert spread([10, 12, 99, 100], 16) == [10, 26, 84, 100]
 
 
 def test_ticks_are_at_round_times() -> None:

@@ -98,6 +98,7 @@ RULE = Rule(
             "",
             "How many links to its peers each member has at most, by their heartbeats.",
             lambda report: report.measurements[-1].links,
+            is_low_bad=True,
         ),
     ),
     can_see=_counts_links,

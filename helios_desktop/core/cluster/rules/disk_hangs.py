@@ -88,6 +88,7 @@ RULE = Rule(
             "/s",
             "How often each member syncs its log to the disk. Each write needs a sync on a majority.",
             lambda report: per_second(report, lambda one: one.syncs),
+            is_low_bad=True,
         ),
     ),
     can_see=_works,

@@ -100,7 +100,7 @@ RULE = Rule(
     label="Slow disk",
     active="{nodes} {probably}{has} a slow disk",
     resolved="{nodes} {probably}had a slow disk{duration} ({detail})",
-    why="{who} {probably}wait{s} for {its} disk",
+    why="{who} {probably}wait{s} for {its} disk before confirming each write",
     begins="Disk writes became slow",
     ends="Disk writes were back to normal",
     advice=(
@@ -111,12 +111,12 @@ RULE = Rule(
         ),
         Step(
             "If it has to share the disk, give its process a higher disk priority.",
-            command=ON_HOST + "ionice -c2 -n0 -p PID",
+            command=ON_HOST + "ionice -c2 -n0 -p $(pgrep -x {unit})",
         ),
         Step(
             "If {node} is leader, transfer leadership until its disk is fast again.",
             "Each write waits for the disk of the leader, and so do its heartbeats.",
-            "{etcdctl} --endpoints={endpoint} move-leader OTHER_MEMBER_ID",
+            "{etcdctl} --endpoints={endpoint} move-leader {other_id}",
         ),
     ),
     review=(
@@ -140,4 +140,5 @@ RULE = Rule(
     ),
     can_see=_has_written,
     disturbs=True,
+    lingers_ns=_LASTS_NS,
 )

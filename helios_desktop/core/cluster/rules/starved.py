@@ -51,7 +51,7 @@ RULE = Rule(
         Step(
             "If {node} is leader, transfer leadership meanwhile.",
             "Each write waits for the leader.",
-            "{etcdctl} --endpoints={endpoint} move-leader OTHER_MEMBER_ID",
+            "{etcdctl} --endpoints={endpoint} move-leader {other_id}",
         ),
     ),
     review=(

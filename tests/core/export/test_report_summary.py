@@ -1,4 +1,4 @@
-"""What the first page of a report says about incidents, and what it does not claim."""
+"""What a report says about the incidents of its range, and what it does not claim."""
 
 from datetime import UTC
 from typing import Any
@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
-from helios_desktop.core.export.incident_story import RecordedPart, Story, checks, figures, headline, lines, read_story
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, lines, read_summary
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
@@ -40,15 +40,15 @@ def incident(cause: str, node: str, since_s: float, until_s: float | None = None
     )
 
 
-def story(*incidents: Incident) -> Story:
+def story(*incidents: Incident) -> RangeSummary:
     members = {name: ListedMember(name) for name in ("node1", "node2", "node3")}
     end = ClusterState(now_ns=ns(END_S), members=members, leaderships=(LeadershipSpan("node1", 1, ns(0)),))
     end = replace(end, open_incidents=tuple(one for one in {i.key: i for i in incidents}.values() if not one.until_ns))
     events = [Event("incident", one.since_ns, "", "", "", one, tick(one.since_ns)) for one in incidents]
-    return read_story([RecordedPart(ns(0), ns(END_S), ClusterState(), end, events)], ())
+    return read_summary([RecordedPart(ns(0), ns(END_S), ClusterState(), end, events)], ())
 
 
-def printed(found: Story) -> list[str]:
+def printed(found: RangeSummary) -> list[str]:
     """Return the lines of *What happened*."""
     return [f"{CLOCK.time(line.at_ns, 1)[3:]} {line.sign}: {line.what} {line.more}".strip() for line in lines(found)]
 
@@ -62,11 +62,8 @@ def test_longest_outage_is_the_title_and_has_one_duration_everywhere() -> None:
     )
     title, reason = headline(found)
     assert title == f"Writes were stopped for {long.text}"
-    assert reason.startswith("node2 ")
-    assert reason.endswith(f"{long.text}. There was 1 other incident. All are resolved.")
-    assert figures(found)[0][1] == long.text
-    assert printed(found)[1].endswith(f"{long.text}. It was the leader. 1 of 3 votes was left, and a leader needs 2.")
-    assert ["node2" in question for question, _steps in checks(found, CLOCK)] == [True, False]
+    assert reason == "There were 2 incidents. All are resolved."
+    assert printed(found)[1].endswith(f"{long.text}.")
 
 
 def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
@@ -88,40 +85,20 @@ def test_writes_continued_only_if_each_incident_saw_writes(*, wrote: bool, title
     assert [line.endswith("Writes continued.") for line in printed(found)] == [True, wrote]
 
 
-@pytest.mark.parametrize(
-    ("ending", "text"),
-    [
-        (Ending.RESTARTED, "was started again"),
-        (Ending.REMOVED, "was removed from the cluster"),
-        (Ending.RECOVERED, "recovered"),
-    ],
-)
-def test_ending_is_the_stored_one(ending: Ending, text: str) -> None:
-    assert printed(story(incident("stopped", "node2", 100, 150, ending=ending)))[1:] == [f"02:30.0 back: node2 {text}."]
+def test_slow_writes_are_the_title_if_none_stopped() -> None:
+    found = story(incident("slow_disk", "node2", 100, 150, wrote=True, slow_s=40))
+    assert headline(found)[0] == "Writes were slow"
+    assert "continued" not in printed(found)[0]
 
 
-@pytest.mark.parametrize(
-    ("node", "title", "lost"), [("", "Data was lost", "In the cluster"), ("node2", "Writes continued", "On node2")]
-)
-def test_lost_data(node: str, title: str, lost: str) -> None:
-    found = story(incident("data_lost", node, 59, 70, detail="the term fell from 173 to 1", wrote=True))
-    assert headline(found)[0] == title
-    assert figures(found)[1][1:] == (lost, "the term fell from 173 to 1")
+@pytest.mark.parametrize(("node", "title"), [("", "Data was lost"), ("node2", "Writes continued")])
+def test_lost_data(node: str, title: str) -> None:
+    assert headline(story(incident("data_lost", node, 59, 70, wrote=True)))[0] == title
 
 
 def test_without_any_leader_nothing_is_claimed() -> None:
     observers = {"a": ObserverState("a", capabilities=Capabilities(server="member"))}
     state = ClusterState(now_ns=ns(END_S), observers=observers, members={"node1": ListedMember("node1")})
-    found = read_story([RecordedPart(ns(0), ns(END_S), ClusterState(), state)], ())
+    found = read_summary([RecordedPart(ns(0), ns(END_S), ClusterState(), state)], ())
     assert headline(found) == ("Unknown", "No member reported a leader in this range.")
-    assert figures(found)[0][1] == "Unknown"
-    assert headline(read_story([], ()))[0] == "No data"
-
-
-@pytest.mark.parametrize("cause", RULES)
-def test_every_cause_has_a_sentence_and_something_to_check(cause: str) -> None:
-    found = story(incident(cause, "a. {b}", 55, new_leader="node2"))
-    ((question, steps),) = checks(found, CLOCK)
-    assert steps
-    assert printed(found)[0].endswith(".")
-    assert "{" not in (question + printed(found)[0]).replace("{b}", "")
+    assert headline(read_summary([], ()))[0] == "No data"

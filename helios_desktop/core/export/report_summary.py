@@ -1,0 +1,215 @@
+"""What a report says about its whole time range: a headline, and one line per incident or gap."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import chain
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.health import ClusterHealth
+from helios_desktop.core.cluster.rule import Scope
+from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.state import ClusterState, RoleSpan
+from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event import summary as event_summary
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.incident import Ending, Incident, Outage
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
+from helios_desktop.core.model.sentences import as_sentence
+
+SUMMARY_TYPES: Final = INCIDENT_TYPES | {"peer_change"}
+_BRIEF_S: Final = 2
+_DATA_TITLES: Final = {
+    "data_lost": "Data was lost",
+    "split_brain": "Writes may have been lost",
+    "data_differs": "Data differed between members",
+}
+"""The causes that matter more than any outage, the worst first."""
+
+
+@dataclass(frozen=True)
+class RecordedPart:
+    """An unbroken part of a recording, with the states at its ends, and its events of `SUMMARY_TYPES`.
+
+    roles:  the roles of each node, oldest first
+    is_cut: there are more events, which are left out
+    """
+
+    since_ns: int
+    until_ns: int
+    begin: ClusterState
+    end: ClusterState
+    events: Sequence[Event] = ()
+    roles: Mapping[str, Sequence[RoleSpan]] = field(default_factory=dict)
+    is_cut: bool = False
+
+
+class ReportedIncident(NamedTuple):
+    """An incident as it was known in the end."""
+
+    incident: Incident
+    session: RecordedPart
+
+    @property
+    def end_ns(self) -> int:
+        """When it was over, or the end of its session."""
+        return self.incident.until_ns or self.session.until_ns
+
+    @property
+    def is_disturbance(self) -> bool:
+        """Whether it disturbed the cluster, unlike a certificate that expires, for example."""
+        return self.incident.cause in RULES and RULES[self.incident.cause].scope is not Scope.CONDITION
+
+
+class Line(NamedTuple):
+    """One line of *What happened*. `sign` is "critical", "lost", "leader", "back" or "gap"."""
+
+    at_ns: int
+    sign: str
+    what: str
+    more: str = ""
+
+
+@dataclass(frozen=True)
+class RangeSummary:
+    """The incidents of a time range, oldest first."""
+
+    sessions: Sequence[RecordedPart]
+    missing: Sequence[MissingSpan]
+    incidents: Sequence[ReportedIncident]
+
+    @property
+    def outages(self) -> list[Outage]:
+        """The outages that the incidents store, the longest first."""
+        found = dict.fromkeys(one.incident.outage for one in self.incidents if one.incident.outage is not None)
+        return sorted(found, key=lambda outage: (outage.shortest_ns, outage.longest_ns or 0), reverse=True)
+
+    @property
+    def has_leaders(self) -> bool:
+        """Whether any leader was reported. Without one, little is known."""
+        return any(session.end.leaderships for session in self.sessions)
+
+    @property
+    def is_open(self) -> bool:
+        """Whether an incident lasts at the end of the range."""
+        return any(one.incident.until_ns is None and one.session is self.sessions[-1] for one in self.incidents)
+
+    @property
+    def end(self) -> ClusterState:
+        """The state at the end of the range."""
+        return self.sessions[-1].end if self.sessions else ClusterState()
+
+
+def read_summary(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan]) -> RangeSummary:
+    """Group the events of a range by incident."""
+    found: dict[tuple[str, int], ReportedIncident] = {}
+    for session in sessions:
+        events = (event.body for event in session.events if isinstance(event.body, Incident))
+        for incident in (*session.begin.open_incidents, *events, *session.end.open_incidents):
+            found[incident.key] = ReportedIncident(incident, session)
+    return RangeSummary(sessions, missing, sorted(found.values(), key=lambda one: one.incident.since_ns))
+
+
+def importance(one: ReportedIncident) -> tuple[int, int, int, Severity]:
+    """Sort key: danger to the data, then the length of the outage, then the severity."""
+    incident, outage = one.incident, one.incident.outage
+    is_about_data = incident.cause in _DATA_TITLES and (incident.cause != "data_lost" or not incident.nodes)
+    danger = len(_DATA_TITLES) - list(_DATA_TITLES).index(incident.cause) if is_about_data else 0
+    lengths_ns = (-1, -1) if outage is None else (outage.shortest_ns, outage.longest_ns or 0)
+    return danger, *lengths_ns, incident.severity
+
+
+# --- Headline ---------------------------------------------------------------------------------------------------------
+
+
+def headline(summary: RangeSummary) -> tuple[str, str]:
+    """Return what happened to writes, and sentences about why."""
+    if not any(session.end.members for session in summary.sessions):
+        return "No data", f"No {summary.end.server} reported a status in this range."
+    if not summary.incidents:
+        if not summary.has_leaders:
+            return "Unknown", f"No {summary.end.server} reported a leader in this range."
+        return "No incidents", as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
+    main = max(reversed(summary.incidents), key=importance)
+    incident, more = main.incident, len(summary.incidents) - 1
+    reason = [f"There were {len(summary.incidents)} incidents." if more else incident.sentence]
+    if importance(main)[0]:
+        title = "Data may have been lost" if incident.is_probable else _DATA_TITLES[incident.cause]
+    elif incident.outage is not None:
+        title = _capitalised(incident.outage.phrase)
+    elif any(one.incident.slow_s > _BRIEF_S for one in summary.incidents):
+        title = "Writes were slow"
+    elif all(one.incident.wrote for one in summary.incidents):
+        title = "Writes continued"
+    else:
+        title = "No outage was seen"
+    if not summary.outages and (idle := sum(not one.incident.wrote for one in summary.incidents)):
+        during = f"{idle} of the incidents" if more else "it"
+        reason.append(f"No write was seen during {during}, so it is unknown whether writes worked.")
+    return title, " ".join([*reason, _resolution(summary)]).rstrip()
+
+
+def _resolution(summary: RangeSummary) -> str:
+    """Return whether the incidents are over, as a sentence; "" if one cannot be undone."""
+    is_one = len(summary.incidents) == 1
+    if any(incident.back_ns is None for incident in summary.end.open_incidents):
+        return f"At the end of this report, {'it' if is_one else 'at least one'} was not resolved."
+    if summary.is_open:
+        return f"At the end of this report, {'it' if is_one else 'all'} seemed to be over."
+    if any(one.incident.until_ns is None for one in summary.incidents):
+        return f"The end of {'it' if is_one else 'at least one'} was not recorded."
+    if any(one.incident.ending is Ending.EXPIRED for one in summary.incidents):
+        return ""
+    return "It is resolved." if is_one else "All are resolved."
+
+
+def _capitalised(text: str) -> str:
+    return text[:1].upper() + text[1:]
+
+
+def _leader_text(health: ClusterHealth) -> str:
+    if health.has_leader is False:
+        return "there is no leader"
+    if health.leader is None:
+        return "the leader is unknown"
+    return f"{health.leader} is leader" if health.term is None else f"{health.leader} is leader, term {health.term}"
+
+
+# --- What happened ----------------------------------------------------------------------------------------------------
+
+
+def lines(summary: RangeSummary, without: Incident | None = None) -> list[Line]:
+    """Return the lines of the incidents, of changes of the members, and of missing data, oldest first."""
+    found = [_incident_line(one.incident) for one in summary.incidents if one.incident is not without]
+    for session in summary.sessions:
+        changes = (event for event in session.events if event.type == "peer_change")
+        found += (Line(event.at_ns, "back", as_sentence(event_summary(event), event.node)) for event in changes)
+        if session.is_cut:
+            what, more = "Later incidents are left out.", "Select a shorter range to see them."
+            found.append(Line(session.events[-1].at_ns, "critical", what, more))
+    for gap in summary.missing:
+        what = f"Nothing was recorded for {duration_text(gap.until_ns - gap.since_ns)}."
+        found.append(Line(gap.since_ns, "gap", what, as_sentence(gap_reason(gap))))
+    for blind in chain.from_iterable(session.end.blind_spans for session in summary.sessions):
+        until_ns = summary.sessions[-1].until_ns if blind.until_ns is None else blind.until_ns
+        if until_ns > summary.sessions[0].since_ns and blind.since_ns < summary.sessions[-1].until_ns:
+            what = f"No {summary.end.server} reported a status for {duration_text(until_ns - blind.since_ns)}."
+            found.append(Line(blind.since_ns, "gap", what))
+    return sorted(found, key=lambda line: line.at_ns)
+
+
+def gap_reason(gap: MissingSpan) -> str:
+    """Return why something was not recorded."""
+    return {BETWEEN_RUNS: "Helios Desktop was not running", DELETED: "deleted by retention"}.get(gap.reason, gap.reason)
+
+
+def _incident_line(incident: Incident) -> Line:
+    outage, more = incident.outage, ""
+    if outage is not None and outage.ended_ns is None:
+        more = as_sentence(outage.phrase)
+    elif outage is None and incident.wrote and not (incident.slow_s or incident.saw_outage):
+        more = "Writes continued."
+    signs = {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}
+    sign = signs.get(incident.severity, "back" if incident.new_leader is None else "leader")
+    return Line(incident.since_ns, sign, as_sentence(incident.summary(""), incident.node), more)
