@@ -10,7 +10,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.clues import with_clues
+from helios_desktop.core.cluster.clues import LOST_CLUE, with_clues
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
 from helios_desktop.core.cluster.inferred_events import inferred
@@ -225,19 +225,25 @@ class _Grouping:
         subject = finding.nodes[0] if finding.nodes and _scope(finding.cause) is Scope.CAUSE else finding.cause
         while any(one.subject == subject for one in self.incidents):
             subject += "+"
-        first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=since_ns)
-        watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
         return Incident(
             subject=subject,
             cause=finding.cause,
             since_ns=since_ns,
             phrases=finding.phrases,
             severity=Severity.NOTICE,
-            is_begin_seen=not watched_ns - NS
-            <= since_ns
-            < watched_ns + (_FOUND_NS if finding.since_ns else TOGETHER_NS)
-            and since_ns > first_ns,
+            is_begin_seen=_is_begin_seen(finding, since_ns, state),
         )
+
+
+def _is_begin_seen(finding: Finding, since_ns: int, state: ClusterState) -> bool:
+    """Return whether the monitor watched the cluster before `since_ns`, for long enough to have found it earlier."""
+    first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=since_ns)
+    watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
+    if finding.since_ns is None:
+        return since_ns >= watched_ns + TOGETHER_NS
+    # A lost member is known to have taken part until then.
+    is_loss = any(clue.kind == LOST_CLUE for clue in finding.clues)
+    return since_ns > first_ns and (is_loss or not watched_ns - NS <= since_ns < watched_ns + _FOUND_NS)
 
 
 # --- One incident -----------------------------------------------------------------------------------------------------

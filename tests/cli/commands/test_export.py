@@ -30,8 +30,9 @@ async def run(
     for_s: float | None = 0.3,
     types: frozenset[str] | None = None,
     bounds: TimeRange = TimeRange(),  # noqa: B008 - frozen
+    has_periodic: bool = True,
 ) -> int:
-    options = ExportOptions(path, for_s, types, UTC, bounds)
+    options = ExportOptions(path, for_s, types, UTC, bounds, has_periodic)
     if file_format is None:
         return await report(source, options, err=err)
     return await export(source, options, file_format, now_ns=lambda: START_NS, err=err)
@@ -67,6 +68,16 @@ async def test_live_export_contains_the_received_messages(
         assert meta["by_kind"] == {"connection": 1, "frame": 1}
         assert f"2 records in {path}" in err.getvalue()
     assert "hunter2" not in text
+
+
+@pytest.mark.parametrize(("types", "has_status"), [(None, False), (frozenset({"status"}), True)])
+async def test_periodic_messages_are_left_out_unless_asked_for(
+    recording: Path, tmp_path: Path, err: io.StringIO, types: frozenset[str] | None, *, has_status: bool
+) -> None:
+    path = tmp_path / "out"
+    await run(recording, path, err, for_s=None, types=types, has_periodic=False)
+    assert ("status" in json.loads(path.read_text().splitlines()[0])["by_type"]) is has_status
+    assert ("are left out. To include them, add --periodic." in err.getvalue()) is not has_status
 
 
 async def test_export_filters_by_type(tmp_path: Path, err: io.StringIO) -> None:

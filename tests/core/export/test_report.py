@@ -122,8 +122,8 @@ def test_event_has_its_interval_and_evidence(stopped: Path) -> None:
 def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     page = report(record(tmp_path / "etcd.helios", list(etcd_observations("slow_disk_of_leader"))))
     assert "gateway" not in page.text.lower()
-    names = [one.text.split()[0] for one in page.all("div", class_="graph-name")]
-    assert names == ["WAL", "Late", "Commits"]
+    names = [one.parts[0] for one in page.all("div", class_="graph-name")]
+    assert names == ["WAL fsync", "Late heartbeats", "Commits"]
     disk = page.all("div", class_="graph")[0]
     assert disk.all("div", class_="level")[0].text == "1 s"
     colours = {one.text: one.attributes["style"].rpartition(":")[2] for one in disk.all("bdi", class_="line")}
@@ -172,7 +172,12 @@ def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
     assert headings(page) == APPENDIX
     assert page.one("h1").text == "No incidents"
     assert page.one("p", class_="reason").text == "node1 is leader, term 1."
-    assert [one.text for one in page.all("bdi", class_="line")] == ["node2", "node3", "cluster"]
+    assert [one.text for one in page.all("bdi", class_="line")] == ["cluster"]
+
+
+def test_range_without_incidents_has_the_round_trips_to_the_followers(stopped: Path) -> None:
+    page = report(stopped, until_ns=(START_S + 6) * NS)
+    assert [one.text for one in page.all("bdi", class_="line")][:2] == ["node-2", "node-3"]
 
 
 @pytest.mark.parametrize("minutes", [None, 15])

@@ -5,18 +5,21 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings, Qt
+from PySide6.QtCore import QSettings, Qt, QUrl
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.history.saving_dialogs import SaveDialog, time_span_options
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import NS, FakeHost, Story
@@ -187,3 +190,29 @@ def test_time_ranges_show_their_end() -> None:
     more = time_span_options(now_ns, chosen, view, TimeStyle.RELATIVE)
     assert [choice.span for choice in more if choice.is_default] == [chosen]
     assert view in [choice.span for choice in more]
+
+
+async def test_report_is_about_the_shown_incident_and_can_be_opened(
+    window: MainWindow, story: Story, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened: list[QUrl] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
+    *_earlier, incident = (one.body for one in story.monitor.log.events(0) if isinstance(one.body, Incident))
+    window.view.incident_requested.emit(incident)
+    await until(lambda: window.view.story is not None)
+    window.commands["recording.report"].trigger()
+    dialog = dialog_of(window)
+    assert (chosen_in(dialog), dialog.open_file.isVisible()) == ("This incident", False)
+    dialog.path.setText(str(tmp_path / "report.html"))
+    dialog.start()
+    await until(dialog.open_file.isVisible)
+    assert window.view.story is not None
+    assert f"<h1>{window.view.story.title}" in (tmp_path / "report.html").read_text()
+    dialog.open_file.click()
+    assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
+    assert dialog.message.text().startswith("Cannot open ")
+    dialog.reject()
+    export = window.findChildren(TimelinePanel)[0].open_export()
+    assert export is not None
+    assert export.scope.name == "This incident"
+    export.reject()

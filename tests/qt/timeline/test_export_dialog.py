@@ -57,6 +57,7 @@ def dialog_of(qtbot: QtBot, source: ClusterSource, *chosen: EventFilter) -> Expo
     dialog = ExportDialog(source, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), scopes)
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
+    dialog.has_periodic.click()
     return dialog
 
 
@@ -84,6 +85,17 @@ async def test_each_scope_shows_its_count(qtbot: QtBot, monitor: Monitor, until:
     dialog = dialog_of(qtbot, monitor)
     assert dialog.scopes[0].isChecked()
     await until(lambda: [label.text() for label in dialog.counts] == ["2 events", "4 events"])
+    await settled()
+
+
+async def test_periodic_messages_are_left_out_unless_asked_for(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
+    dialog = ExportDialog(monitor, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), [ExportScope("all", EVERYTHING)])
+    qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    await until(lambda: dialog.counts[0].text() == "2 events")
+    assert dialog.periodic_note.text().endswith("are left out.")
+    dialog.has_periodic.click()
+    await until(lambda: dialog.counts[0].text() == "4 events")
+    assert dialog.periodic_note.text() == ""
     await settled()
 
 

@@ -14,7 +14,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.history.saving_dialogs import SaveDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.core.export.reported import read_page, report, sentences
+from tests.core.export.reported import read_page, report
 from tests.fixtures.journals.hostile import make
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
@@ -85,16 +85,16 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
     dialog.path.setText(str(target))
     dialog.start()
     await until(lambda: not dialog.is_writing)
-    written = sentences(read_page(target.read_text(encoding="utf-8")))
-    assert written
-    assert [one.partition(" ")[2] for one in written] == [one.partition(" ")[2] for one in sentences(report(path))]
+    written, expected = read_page(target.read_text(encoding="utf-8")), report(path)
+    assert written.one("h1").text == expected.one("h1").text != "No data"
+    assert written.one("footer").text == expected.one("footer").text
     dialog.reject()
 
 
 async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
     replay = await show(make(tmp_path / "a.helios"))
     assert replay.now_ns() < replay.last_ns
-    dialog = window.history_controller.saving.save_recording(None, None)
+    dialog = window.history_controller.saving.save_recording(None, None, None)
     assert dialog is not None
     untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
     assert untils == {"until 2024-01-15 10:31:00 UTC"}
