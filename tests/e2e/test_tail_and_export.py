@@ -80,7 +80,7 @@ def test_output_on_full_disk_is_an_error(shell: Shell, tmp_path: Path) -> None:
 
 def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Path) -> None:
     path = tmp_path / "events.csv"
-    done = shell.run_for(2, "export", "--demo", "--format", "csv", "--out", str(path))
+    done = shell.run_for(2, "export", "--demo", "--periodic", "--format", "csv", "--out", str(path))
     assert done.returncode == 0, done.stderr
     assert f"events in {path}" in done.stderr
     head = json.loads((tmp_path / "events.csv.meta.json").read_text())

@@ -58,8 +58,8 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
     assert headings(page) == STORY + APPENDIX
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
-    assert page.one("h1").text == "node-1 was probably stopped for 25 s"
-    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:26 UTC. It seems to be over."
+    assert page.one("h1").text == "node-1 was probably stopped for 26 s"
+    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. It seems to be over."
     why = "The process of the leader probably ended, and the other members elected a new leader."
     assert page.one("p", class_="why").text == why
     assert section(page, "Impact on writes").one("b").text == "Perhaps paused for up to 5.7 s."
@@ -123,7 +123,7 @@ def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     page = report(record(tmp_path / "etcd.helios", list(etcd_observations("slow_disk_of_leader"))))
     assert "gateway" not in page.text.lower()
     names = [one.parts[0] for one in page.all("div", class_="graph-name")]
-    assert names == ["WAL fsync", "Late heartbeats", "Commits"]
+    assert names == ["WAL fsync p99", "Late heartbeats", "Commits"]
     disk = page.all("div", class_="graph")[0]
     assert disk.all("div", class_="level")[0].text == "1 s"
     colours = {one.text: one.attributes["style"].rpartition(":")[2] for one in disk.all("bdi", class_="line")}
