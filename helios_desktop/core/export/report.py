@@ -198,7 +198,7 @@ def _template_values(
     stories = [incident_story(one.incident, _end_state(one, summary), clock.zone, one.end_ns) for one in told]
     main = told[0].incident if len(told) == 1 else None
     curves = [Curves(_overlap(story.range_ns, span), story.graphs) for story in stories]
-    overview = [] if main is not None else [Curves(span, ("latency", "commit_rate"))]
+    overview = [] if main is not None else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
     for part, tail in zip(parts, tails, strict=True):
         _read_samples(reader, part, tail, curves + overview, job)
     # Without a time range, the index has the number of events.

@@ -185,7 +185,8 @@ class Plot(NamedTuple):
 
 
 PLOTS: Final = {
-    "latency": Plot("Round trip", "ms", ("round_trip", "peer", "rpc")),
+    "latency": Plot("Latency p99", "ms", ("peer", "rpc")),
+    "round_trip": Plot("Round trip", "ms", ("round_trip",)),
     "commit_rate": Plot("Commits", "/s", ("commit_rate",), is_low_bad=True),
     "lag": Plot("Lag", "", ("lag",)),
     "term": Plot("Term", "", ("term",)),

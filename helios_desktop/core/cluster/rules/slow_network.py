@@ -48,7 +48,7 @@ RULE = Rule(
         ),
         Step("Compare the round trip now with the heartbeat interval.", command="ping -c 20 {host}"),
     ),
-    graphs=("latency",),
+    graphs=("latency", "round_trip"),
     disturbs=True,
     is_about_network=True,
 )
