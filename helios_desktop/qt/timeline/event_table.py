@@ -2,6 +2,7 @@
 
 import time
 from collections import deque
+from collections.abc import Iterable
 from typing import Final
 
 from PySide6.QtCore import QEvent, QModelIndex, QPersistentModelIndex, QPoint, QRect, Qt, Signal
@@ -25,28 +26,29 @@ from helios_desktop.qt.widgets.dialogs import Index
 _MAX_PAINTS: Final = 32
 """Rows are added at most ten times per second, so this many paints cover `_MAX_DELAY_MS`."""
 _MAX_DELAY_MS: Final = 3_000
+PaintedRows = list[tuple[QPersistentModelIndex, int]]
 
 
 class PaintHistory:
     """What a list showed in the last seconds, so that a click selects the row that the user saw."""
 
     def __init__(self) -> None:
-        self._paints = deque[tuple[int, QPersistentModelIndex, int]](maxlen=_MAX_PAINTS)
+        self._paints = deque[tuple[int, PaintedRows]](maxlen=_MAX_PAINTS)
 
-    def add(self, top: QModelIndex, hidden_px: int) -> None:
-        """Remember the first row in view, and how much of it is above the edge."""
-        painted = QPersistentModelIndex(top)
-        if not self._paints or self._paints[-1][1:] != (painted, hidden_px):
-            self._paints.append((_now_ms(), painted, hidden_px))
+    def add(self, rows: Iterable[tuple[QModelIndex, int]]) -> None:
+        """Remember rows in view, from the top, each with the position of its upper edge."""
+        painted = [(QPersistentModelIndex(index), top_px) for index, top_px in rows]
+        if not self._paints or self._paints[-1][1] != painted:
+            self._paints.append((_now_ms(), painted))
 
-    def at(self, event: QMouseEvent) -> tuple[QPersistentModelIndex, int] | None:
+    def at(self, event: QMouseEvent) -> PaintedRows:
         """Return what was painted when the button was pressed: the event may have waited while rows were added."""
         # Both clocks count milliseconds since the system started, the event's in 32 bits. Synthetic events lack it.
         now_ms = _now_ms()
         waited_ms = (now_ms - event.timestamp()) % 2**32
         pressed_ms = now_ms - (waited_ms if waited_ms < _MAX_DELAY_MS else 0)
         found = next((paint for paint in reversed(self._paints) if paint[0] <= pressed_ms), None)
-        return None if found is None or not found[1].isValid() else found[1:]
+        return [] if found is None else found[1]
 
 
 class EventTable(QTableView):
@@ -182,13 +184,13 @@ class EventTable(QTableView):
     def paintEvent(self, event: QPaintEvent) -> None:
         """Remember which rows are visible."""
         super().paintEvent(event)
-        self._history.add(self.model().index(self.top_row, 0), self.hidden_px)
+        self._history.add([(self.model().index(self.top_row, 0), -self.hidden_px)])
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
         """Select the row that was under the pointer when the button was pressed."""
-        seen = self._history.at(event)
-        if seen is not None:
-            self.put_on_top(seen[0].row(), seen[1])
+        for top, top_px in self._history.at(event):
+            if top.isValid():
+                self.put_on_top(top.row(), -top_px)
         before = self.currentIndex()
         super().mousePressEvent(event)
         if before.isValid() and self.currentIndex() == before:

@@ -3,7 +3,7 @@
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from PySide6.QtCore import QModelIndex, QPoint, QPointF, QRect, Qt, Signal
+from PySide6.QtCore import QModelIndex, QPoint, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QTreeView
 
@@ -156,20 +156,10 @@ class IncidentList(QTreeView):
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
         """Show an incident, or expand a row by a click on its arrow, which does nothing else."""
-        seen = self._history.at(event)
-        if seen is not None:
-            # A new incident moves all others down. Select the one that was under the pointer.
-            moved = QPointF(0, self.visualRect(seen[0]).y() + seen[1])
-            event = QMouseEvent(
-                event.type(),
-                event.position() + moved,
-                event.globalPosition() + moved,
-                event.button(),
-                event.buttons(),
-                event.modifiers(),
-            )
+        # A new incident moves all others down, and a repeat moves its row up. Take the one that was under the pointer.
         place = event.position().toPoint()
-        index = self.indexAt(place)
+        seen = [painted for painted, top_px in self._history.at(event) if top_px <= place.y()]
+        index = self._incidents.index(seen[-1].row(), 0, seen[-1].parent()) if seen else self.indexAt(place)
         incident, row = self._incidents.incident_at(index), self._incidents.painted(index)
         if event.button() is not Qt.MouseButton.LeftButton:
             return
@@ -178,8 +168,11 @@ class IncidentList(QTreeView):
         elif incident is not None:
             self._select(index)
             self._view.incident_requested.emit(incident)
-        else:
-            super().mousePressEvent(event)
+        elif index.isValid():
+            self.setCurrentIndex(index)
+
+    def mouseReleaseEvent(self, _event: QMouseEvent) -> None:
+        """Do nothing: another row may be under the pointer by now."""
 
     def mouseMoveEvent(self, event: QMouseEvent) -> None:
         """Show which rows can be opened. A drag selects nothing, because a click can move the rows."""
@@ -198,8 +191,16 @@ class IncidentList(QTreeView):
             painter.setPen(self._view.theme.text_secondary)
             line = QRect(OUTDENT + measures.gutter, 0, self.width(), measures.row)
             painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, self.accessibleDescription())
-        top = self.indexAt(QPoint(0, 0))
-        self._history.add(top, -self.visualRect(top).y())
+        self._history.add(self._rows_in_view())
+
+    def _rows_in_view(self) -> Iterator[tuple[QModelIndex, int]]:
+        """Yield each row with its upper edge, and then an invalid index for the space below them."""
+        top_px = 0
+        while top_px < self.viewport().height() and (index := self.indexAt(QPoint(0, top_px))).isValid():
+            area = self.visualRect(index)
+            yield index, area.top()
+            top_px = max(top_px, area.bottom()) + 1
+        yield QModelIndex(), top_px
 
     def mouseDoubleClickEvent(self, event: QMouseEvent) -> None:
         """Treat a double click on the number of events as two single clicks."""

@@ -1,5 +1,6 @@
 """The views *Timeline* and *Incidents* as a tree model, newest first. Below a row are its events, or its repeats."""
 
+import itertools
 from collections.abc import Sequence
 from functools import lru_cache
 from typing import Any, Final
@@ -71,6 +72,7 @@ class IncidentModel(QAbstractItemModel):
         self._others: list[Entry] = []  # subscriptions and the start
         self._change_rows = ChangeRows(())
         self._serials: dict[_Key, int] = {}  # the index of a line has that of its row as id
+        self._next_serial = itertools.count(1)
         self._rows: dict[int, int] = {}  # by serial
         self._filter = EventFilter()
         self._has_changes = True
@@ -139,7 +141,7 @@ class IncidentModel(QAbstractItemModel):
         if seen[2] != second and (self._view.is_replay or any(one.until_ns is None for one in self._periods)):
             is_stale = True
         # The oldest row names the first leader, which is reported within some seconds.
-        is_starting = any(self._view.now_ns - one.since_ns < 2 * LEAD_NS for one in self._others)
+        is_starting = any(0 <= self._view.now_ns - one.since_ns < 2 * LEAD_NS for one in self._others[-1:])
         if is_stale or (has_changes and is_starting):
             self._find_periods()
         if is_stale or has_changes:
@@ -172,18 +174,14 @@ class IncidentModel(QAbstractItemModel):
 
     def _find_periods(self) -> None:
         listed, view = [*self._past.events, *self._listed], self._view
-        state, health, is_replay = view.state, view.health, self._reads_all
+        state, is_replay = view.state, self._reads_all
         if view.is_past_incident:
             # No time is shown, so only what the live cluster still has is said to last.
             live = None if opened_recording(view.source, view.live) else view.live
             state, is_replay = ClusterState() if live is None else live.state, False
-            health = state.health
-        lasting = {incident.key: incident for incident in state.open_incidents}
-        incidents = list(
-            incident_entries(
-                listed, self._past.ends_ns, lasting, view.now_ns, is_replay=is_replay, writes_text=health.writes_text
-            )
-        )
+        known = {entry.key: entry for entry in self._periods}
+        rows = incident_entries(listed, self._past.ends_ns, state, known, replayed_ns=view.now_ns if is_replay else None)
+        incidents = list(rows)
         blind = [(span.since_ns, span.until_ns) for span in view.state.blind_spans]
         self.total = len(incidents)
         self._periods = [*incidents, *gap_entries(listed, self._past, blind)]
@@ -220,8 +218,8 @@ class IncidentModel(QAbstractItemModel):
         for entry in self._periods:
             entry.lines = None
         self.entries = list({entry.key: entry for entry in entries}.values())
-        serials = self._serials
-        self._rows = {serials.setdefault(one.key, len(serials) + 1): row for row, one in enumerate(self.entries)}
+        self._serials = {one.key: self._serials.get(one.key) or next(self._next_serial) for one in self.entries}
+        self._rows = {serial: row for row, serial in enumerate(self._serials.values())}
         moved = [self.index_of(entry and entry.key, line and line.number) for entry, line in places]
         self.changePersistentIndexList(indexes, moved)
         self.layoutChanged.emit()

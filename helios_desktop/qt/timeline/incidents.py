@@ -9,6 +9,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event, Gap, LeaderChange, MonitorSuspended
@@ -106,29 +107,36 @@ def read_history(reader: JournalReader, before: int) -> JournalHistory:
 def incident_entries(
     listed: Iterable[tuple[int, Event]],
     ends_ns: Iterable[int],
-    lasting: Mapping[tuple[str, int], Incident],
-    now_ns: int,
+    state: ClusterState,
+    known: Mapping[tuple[str, object], Entry],
     *,
-    is_replay: bool,
-    writes_text: str,
+    replayed_ns: int | None,
 ) -> Iterable[Entry]:
-    """Return the rows of incidents.
+    """Return the rows of incidents. Those of the `known` rows that are over and have not changed are used again.
 
-    lasting:     the incidents of the present state, by key
-    writes_text: whether writes work at present
+    replayed_ns: the time that a replay shows; None if `state` is the present one
     """
+    lasting = {incident.key: incident for incident in state.open_incidents}
     numbers = {id(event): number for number, event in listed}
     rows = incident_rows([event for _number, event in listed], ends_ns)
     for row in rows:
         incident = row.incident
-        if is_replay:
-            is_lasting = row.begun.at_ns <= now_ns and (incident.until_ns is None or incident.until_ns > now_ns)
+        if replayed_ns is not None:
+            is_lasting = row.begun.at_ns <= replayed_ns < (incident.until_ns or _NO_END)
         else:
             is_lasting = incident.until_ns is None and incident.key in lasting
+        before = known.get(("incident", incident.key))
+        if (
+            before is not None
+            and before.event is row.event
+            and not (is_lasting or before.is_lasting or before.is_at_least)
+        ):
+            yield before
+            continue
         if is_lasting:
             # The state knows more than the event with which it began, such as the new leader.
             incident = lasting.get(incident.key, incident)
-            writes = writes_text
+            writes = state.health.writes_text
         else:
             # If recording stopped before its end, it lasted at least until then.
             incident = replace(incident, until_ns=incident.until_ns or row.last_ns)

@@ -1,6 +1,7 @@
 """The views Timeline and Incidents: what happened, how long it lasted, and its events one click below."""
 
 import asyncio
+import re
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
@@ -71,7 +72,7 @@ def incident(at_s: float, node: str = "node1", *, until_s: float | None = None) 
 
 
 def change(at_s: float, name: str) -> Event:
-    return event(at_s, "leader_lost", PeerChange(name, "changed"))
+    return event(at_s, "peer_change", PeerChange(name, "changed"))
 
 
 class Incidents:
@@ -124,7 +125,7 @@ def test_newest_incident_is_first_and_one_that_is_over_has_one_row(incidents: In
     incidents.add(incident(10), change(12, "a"), change(12, "a"), incident(10, until_s=51), incident(100, "node2"))
     incidents.add(incident(100, "node2", until_s=104))
     assert incidents.rows == [
-        "22:15:00, node2 was partitioned. Writes continued., 4\xa0s",
+        "22:15:00, node2 was partitioned. Writes continued., 4\xa0s, 2 events",
         "22:13:30, node1 was partitioned. Writes continued., 41\xa0s, 1 event",
     ]
     assert incidents.panel.header.tabs[Tab.INCIDENTS].text() == "Incidents"
@@ -189,7 +190,7 @@ def test_row_says_about_writes_only_what_was_observed(incidents: Incidents) -> N
         replace(over, subject="b", outage=outage, cause="leader_change", nodes=(), phrases=election),
     )
     incidents.add(*(event(51, "incident_resolved", body) for body in bodies))
-    assert [row.partition(", ")[2] for row in incidents.rows] == [
+    assert [re.sub(r", \d events", "", row.partition(", ")[2]) for row in incidents.rows] == [
         f"The leader changed. Writes were stopped for {outage.text}.",
         f"node1 was partitioned. Writes were stopped for {outage.text}., 41\xa0s",
         "node1 was partitioned., 41\xa0s",
@@ -231,7 +232,7 @@ def test_empty_list_says_why(incidents: Incidents) -> None:
 
 def test_filter_by_type_leads_to_the_events(incidents: Incidents) -> None:
     incidents.add(change(12, "a"), incident(13))
-    incidents.panel.header.choose(EventFilter(types=frozenset({"leader_lost"})))
+    incidents.panel.header.choose(EventFilter(types=frozenset({"peer_change"})))
     assert incidents.panel.header.tab is Tab.ALL
     assert tuple(incidents.panel.model.rows.numbers) == (0,)
 
@@ -321,6 +322,12 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
     timeline.panel.select(5)
     assert timeline.panel.header.tab is Tab.TIMELINE
     assert timeline.model.number_at(timeline.panel.incident_list.currentIndex()) == 5
+
+
+def test_incident_without_events_lists_the_moments_of_its_story(timeline: Incidents) -> None:
+    timeline.add(incident(10, until_s=51))
+    assert timeline.lines(0) == ["node1 lost contact", "node1 took part again"]
+    assert timeline.model.number_at(timeline.model.index(1, 0, timeline.model.index(0, 0))) == 0
 
 
 def test_newest_incident_is_expanded_until_the_list_is_full(timeline: Incidents) -> None:
