@@ -189,12 +189,15 @@ class GraphList(QListView):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the size of the window, which determines the height of rows."""
         super().resizeEvent(event)
-        self.scheduleDelayedItemsLayout()
+        self.doItemsLayout()
+        # A graph that was added takes rows away, and its own should stay.
+        self.scrollTo(self.currentIndex())
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        """Draw the line between the timeline and the lists."""
+        """Draw the line between the timeline and the lists, if they are side by side."""
         super().paintEvent(event)
-        QPainter(self.viewport()).fillRect(0, _HEADING_PX, 1, self.height(), self._panel.view.theme.hairline)
+        if self.x():
+            QPainter(self.viewport()).fillRect(0, _HEADING_PX, 1, self.height(), self._panel.view.theme.hairline)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
         """Add or remove a graph, or open the subscriptions."""
@@ -206,6 +209,7 @@ class GraphList(QListView):
         if row.hint == TURNED_OFF or (overview is not None and overview.is_off and is_on_value):
             self._panel.view.subscriptions_requested.emit()
         elif row.key:
+            self.setCurrentIndex(self.graphs.index(self.graphs.rows.index(row), 0))
             toggle_in_view(self._panel, row.key)
 
     def mouseDoubleClickEvent(self, _event: QMouseEvent) -> None:

@@ -28,7 +28,7 @@ SHAPES: Final = {
     "question": '<path d="M5.2 5.4C5.2 1.6 11 1.7 11 5.2 11 7.7 8 7.5 8 10.2" fill="none" stroke="currentColor" '
     'stroke-width="1.9"/><path d="M7 12H9V14H7Z" fill="currentColor"/>',
     "plus": '<path d="M8 3V13M3 8H13" stroke="currentColor" stroke-width="1.2"/>',
-    "minus": '<path d="M4.5 8H11.5" stroke="currentColor" stroke-width="1.2"/>',
+    "minus": '<path d="M3 8H13" stroke="currentColor" stroke-width="1.2"/>',
     "check": '<path d="M3 8.5 6.5 12 13 4.5" fill="none" stroke="currentColor" stroke-width="1.6"/>',
     "chevron_down": '<path d="M4.5 6.5 8 10 11.5 6.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',
     "chevron_up": '<path d="M4.5 9.5 8 6 11.5 9.5" fill="none" stroke="currentColor" stroke-width="1.3"/>',

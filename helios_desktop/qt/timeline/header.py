@@ -127,6 +127,7 @@ class TimelineHeader(QWidget):
     def show_incidents(self, count: int) -> None:
         """Write the number of incidents into their tab."""
         self.tabs[Tab.INCIDENTS].show_parts("Incidents", "", count_text(count))
+        self._show_filter()  # the first status says whether there are nodes or members
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed, self.filter = event_filter != self.filter, event_filter
@@ -176,7 +177,8 @@ class TimelineHeader(QWidget):
         is_open = has_more or self._is_typing
         self.search.setVisible(is_open)
         self.search_button.setVisible(not is_open)
-        text = f"{len(nodes)} nodes" if len(nodes) > 1 else next(iter(nodes), "All nodes")
+        noun = "members" if self._view.state.server == "member" else "nodes"
+        text = f"{len(nodes)} {noun}" if len(nodes) > 1 else next(iter(nodes), f"All {noun}")
         self.nodes.show_parts(self._view.names.of(text), "")
         show_tip(self.nodes, "\n".join(sorted(nodes)))
         self.nodes.set_end_symbol("close" if nodes else "chevron_down")

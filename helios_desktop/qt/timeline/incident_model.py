@@ -10,6 +10,7 @@ from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.incident_story import incident_story
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
@@ -20,6 +21,7 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_rec
 from helios_desktop.qt.event_rows import EventRowCache, JournalWorker, OpenFile, Priority
 from helios_desktop.qt.timeline.changes import CHANGE_TYPES, ChangeIndex, ChangeKind
 from helios_desktop.qt.timeline.incidents import (
+    ELECTION_TYPES,
     INCIDENT_EVENTS,
     LEAD_NS,
     LISTED,
@@ -180,7 +182,9 @@ class IncidentModel(QAbstractItemModel):
             live = None if opened_recording(view.source, view.live) else view.live
             state, is_replay = ClusterState() if live is None else live.state, False
         known = {entry.key: entry for entry in self._periods}
-        rows = incident_entries(listed, self._past.ends_ns, state, known, replayed_ns=view.now_ns if is_replay else None)
+        rows = incident_entries(
+            listed, self._past.ends_ns, state, known, replayed_ns=view.now_ns if is_replay else None
+        )
         incidents = list(rows)
         blind = [(span.since_ns, span.until_ns) for span in view.state.blind_spans]
         self.total = len(incidents)
@@ -262,8 +266,16 @@ class IncidentModel(QAbstractItemModel):
                 entry.lines = [change_line(number, event, subject_of(event, titles)) for number, event in events]
             else:
                 entry.lines = incident_lines(events, titles, entry.incident)
+            if entry.incident is not None and all(event.type in ELECTION_TYPES for _number, event in events):
+                # Trouble that is measured, such as a slow disk, has no events of its own.
+                entry.lines = max(self._mark_lines(entry.incident), entry.lines, key=len)
             entry.is_cut = len(numbers) > MAX_LINES
         return entry.lines
+
+    def _mark_lines(self, incident: Incident) -> list[ChangeLine]:
+        marks = incident_story(incident, self._view.state, self._view.times).marks
+        lines = [ChangeLine(-1 - at, one.at_ns, f"{one.what} {one.more}".strip()) for at, one in enumerate(marks)]
+        return lines if len(lines) > 1 else []  # a single one only repeats the row
 
     def _line_at(self, index: Index) -> ChangeLine | None:
         entry = self.entry_at(index) if index.internalId() else None
@@ -286,8 +298,10 @@ class IncidentModel(QAbstractItemModel):
 
     def number_at(self, index: Index) -> int | None:
         """Return the number of the event that a row or a line stands for."""
-        found = self._line_at(index) if index.internalId() else self.entry_at(index)
-        return None if found is None else found.number
+        line, entry = self._line_at(index), self.entry_at(index)
+        if line is not None and line.number >= 0:
+            return line.number
+        return None if entry is None else entry.number
 
     def painted(self, index: Index) -> PaintedRow | None:
         """Return what the delegate draws, with short names."""
@@ -371,4 +385,6 @@ class IncidentModel(QAbstractItemModel):
         """Return whether a row can be opened, also before its events were read."""
         entry = self.entry_at(parent)
         is_row = not parent.internalId()
-        return not parent.isValid() or (is_row and entry is not None and bool(entry.span_ns or entry.earlier))
+        return not parent.isValid() or (
+            is_row and entry is not None and bool(entry.incident or entry.span_ns or entry.earlier)
+        )

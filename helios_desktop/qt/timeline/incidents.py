@@ -36,7 +36,7 @@ _SHORTEST_GAP_NS: Final = 10 * NS
 _SLACK_NS: Final = 2 * NS
 _LONGEST_ELECTION_NS: Final = 10 * NS
 _NO_END: Final = 2**62
-_ELECTION_TYPES: Final = frozenset({"state_change", "leader_change", "leader_lost"})
+ELECTION_TYPES: Final = frozenset({"state_change", "leader_change", "leader_lost"})
 _ROUTINE_TYPES: Final = frozenset({"snapshot", "malformed", "clock_changed"})
 """They are never a part of an incident."""
 _SYMBOLS: Final = {"snapshot": "database", "leader_change": "star", "node_unreachable": "cross"}
@@ -88,7 +88,7 @@ class Entry:
         if self.span_ns is None or kind.type in _ROUTINE_TYPES:
             return None
         is_own = not self.nodes or kind.node in self.nodes
-        return self.span_ns if is_own or kind.type in _ELECTION_TYPES else None
+        return self.span_ns if is_own or kind.type in ELECTION_TYPES else None
 
 
 def read_history(reader: JournalReader, before: int) -> JournalHistory:

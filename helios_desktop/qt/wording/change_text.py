@@ -37,7 +37,10 @@ _SAME_TIME_NS: Final = 12 * NS
 
 
 class ChangeLine(NamedTuple):
-    """A change below a row of the timeline, and how many times it was repeated at once."""
+    """A change below a row of the timeline, and how many times it was repeated at once.
+
+    number: that of its event; negative for a moment of an incident that has no event
+    """
 
     number: int
     at_ns: int
@@ -124,7 +127,8 @@ def incident_lines(
                 at_ns = min(at_ns, incident.since_ns)
                 subject += ", the leader," if incident.was_leader and incident.nodes == (subject,) else ""
         text = f"{subject} restarted" if event.type == "node_restarted" else change_line(number, event, subject).text
-        lines.append(ChangeLine(number, at_ns, text))
+        # Of two lines at the same time, the loss of a node is the cause.
+        lines.insert(0 if event.type == "node_unreachable" else len(lines), ChangeLine(number, at_ns, text))
     merged: list[ChangeLine] = []
     for line in sorted(lines, key=lambda one: one.at_ns):
         if merged and merged[-1].text == line.text:

@@ -76,6 +76,17 @@ async def bar(qapp: QApplication, recorded: Story, until: Until) -> AsyncIterato
     made.deleteLater()
 
 
+@pytest.mark.parametrize(("share", "is_shown"), [(0.45, True), (0.55, False)])
+async def test_bar_appears_once_the_recording_is_twice_the_range_of_the_graphs(
+    bar: HistoryBar, recorded: Story, share: float, is_shown: bool
+) -> None:
+    assert bar.overview is not None
+    range_ns = round((recorded.now_ns - bar.overview.first_ns) * share)
+    bar._graph_range = lambda: (recorded.now_ns - range_ns, recorded.now_ns)
+    bar.refresh()
+    assert bar.isVisible() is is_shown
+
+
 def x_of(bar: HistoryBar, at_ns: int) -> int:
     return 168 + round(bar.scale.x_of(at_ns))
 

@@ -300,7 +300,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
     assert isinstance(over.body, Incident)
     timeline.add(
         event(10, "error", ServerError("Failed to retrieve cluster status")),
-        event(11, "state_change", StateChange("Follower", "Candidate", 2), "node2"),
+        event(10, "state_change", StateChange("Follower", "Candidate", 2), "node2"),
         event(11, "term_change", TermChange(1, 2), ""),
         event(11, "leader_lost", LeaderLost("node1", 1, "no leader")),
         event(12, "state_change", StateChange("Candidate", "Leader", 2), "node2"),

@@ -27,6 +27,7 @@ from helios_desktop.qt.connect.compare_dialog import CompareDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.graphs.actions import ValuesDialog
+from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.history.changes_dialog import ChangesDialog
@@ -277,6 +278,7 @@ SHOWN: Final = (
     Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.history_controller.history)),
     Panel(PANELS, "Nodes", NodeTiles, _of(lambda stage: stage.window.panels.nodes)),
     Panel(PANELS, "Graphs", GraphsPanel, _of(lambda stage: stage.window.panels.charts)),
+    Panel(PANELS, "More graphs", GraphList, _of(lambda stage: stage.window.panels.graph_list)),
     Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),
     Panel(PANELS, "Why?", SidePanel, _why, ALL - {"empty"}),
     Panel(FRAME, "Past incident", MainWindow, _past_incident(lambda stage: stage.window), frozenset({"live"})),
