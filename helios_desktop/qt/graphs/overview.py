@@ -8,7 +8,7 @@ import numpy as np
 
 from helios_desktop.core.cluster.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.subscriptions import off_since_ns
-from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text
+from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text, two_digits
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.definitions import METRIC, GraphDefinition
 from helios_desktop.qt.graphs.graph import VisibleData
@@ -16,6 +16,8 @@ from helios_desktop.qt.graphs.samples import Array, growth, joined, part_of
 
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
+_RATE_S: Final = 20.0
+"""A rate is the mean of this period, because a counter that is reported late has the same value in two samples."""
 
 
 class GraphOverview(NamedTuple):
@@ -51,8 +53,8 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         drawn = growth(samples) if line.key.kind == "counter" else samples
         course = np.fmax(course, _highest(drawn, edges_s, now_s, 0 if is_rare else valid_s))
         if (value := _present(samples, now_s, valid_s)) is not None and data.blind_ns is None:
-            rate = _present(drawn, now_s, valid_s) if line.key.kind == "counter" else None
-            latest.append((value, "" if rate is None else f"+{rate_text(rate)}"))
+            rates = drawn.values[drawn.times_s > now_s - _RATE_S] if line.key.kind == "counter" else ()
+            latest.append((value, f"+{rate_text(two_digits(float(np.mean(rates))))}" if len(rates) else ""))
     if not latest or is_off:
         return GraphOverview("", "", course, is_off)
     value, note = max(latest)

@@ -22,6 +22,8 @@ INCIDENT_ROWS: Final = 6
 _GOOD_GRAPH: Final = 110
 """The lists get `MORE_ROWS` before the graphs grow beyond this height."""
 AXIS: Final = 20
+_BOTTOM: Final = 10
+"""Below the last row, if there is no history bar."""
 _GAP: Final = 16
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.343
@@ -78,7 +80,7 @@ def share_height(
         return Heights(graphs, graph, room, HISTORY)
     header = measures.row + 6
     history = HISTORY if has_history and room >= AXIS + header + MIN_ROWS * measures.row + HISTORY + MIN_GRAPH else 0
-    free = room - AXIS - header - history
+    free = room - AXIS - header - (history or _BOTTOM)
     while (
         graphs
         and free - graphs * (MIN_GRAPH + _GAP)

@@ -144,6 +144,7 @@ def test_incident_opens_by_key_and_by_a_click_on_its_count(incidents: Incidents)
     QTest.keyClick(view, Qt.Key.Key_Left)
     assert not view.isExpanded(first)
     shown = QSignalSpy(incidents.view.incident_requested)
+    view.viewport().grab()  # a click is on what was painted
     count = QPoint(view.viewport().width() - 60, view.visualRect(first).center().y())
     QTest.mouseClick(view.viewport(), Qt.MouseButton.LeftButton, pos=count)
     assert view.isExpanded(first)
@@ -160,6 +161,7 @@ def test_click_or_enter_shows_an_incident_and_selecting_one_of_its_events_pauses
     activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.pause_requested)
     view = panel.incident_list
     shown = QSignalSpy(incidents.view.incident_requested)
+    view.viewport().grab()  # a click is on what was painted
     for index in (model.index(0, 0), model.index(0, 0, model.index(0, 0))):
         QTest.mouseClick(view.viewport(), Qt.MouseButton.LeftButton, pos=view.visualRect(index).center())
     assert [activated.at(call)[0] for call in range(activated.count())] == [1]
