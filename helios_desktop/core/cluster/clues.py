@@ -73,7 +73,7 @@ def _election(incident: Incident, facts: Facts) -> Iterator[Clue]:
                 node=span.leader,
                 at_ns=span.elected_ns or span.since_ns,
                 text=f"{span.leader} reports that it leads{term}." if role else "",
-                message=role and role.observation,
+                message=role.observation if role else None,
                 mark=f"{span.leader} became leader",
             )
             return

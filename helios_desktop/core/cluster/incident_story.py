@@ -171,11 +171,19 @@ def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
     if until_ns - incident.since_ns < NS:
         return ""
     length = age_text((until_ns // NS - incident.since_ns // NS) * NS)  # so that it fits the times of the period
+    if _is_hindsight(incident):
+        return f"for up to {length}"
     if not (is_end_known and incident.is_begin_seen):
         return f"for at least {length}"
     if incident.is_planned and "{duration}" not in incident.phrases[1] and (incident.until_ns or incident.back_ns):
         return f"within {length}"
     return f"for {length}" if incident.times == 1 else f"on and off for {length}"
+
+
+def _is_hindsight(incident: Incident) -> bool:
+    """Return whether it was noticed only when it was over, like a quick restart. It began at some time in its span."""
+    kinds = {one.kind for one in incident.clues if one.cause in (incident.cause, LOST_CLUE)}
+    return kinds == {f"{incident.cause}:note"} and bool(incident.nodes) and not incident.is_planned
 
 
 def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
@@ -277,7 +285,9 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[Timeli
         return TimelineMark(at_ns, _capitalized(template.format_map(_words(incident)), incident))
 
     marks = []
-    if not incident.is_begin_seen:
+    if _is_hindsight(incident):
+        marks.append(mark(since_ns, "{nodes} {was} last seen working"))
+    elif not incident.is_begin_seen:
         marks.append(TimelineMark(since_ns, "First seen;", "it may have begun earlier"))
     elif later_ns is not None:
         marks += [TimelineMark(since_ns, "The first member was lost"), mark(later_ns, rule.begins)]

@@ -113,7 +113,7 @@ class GraphDefinition:
     @property
     def is_low_bad(self) -> bool:
         """Whether the lowest value of an incident is its extreme, and not the highest."""
-        return self.key in (COMMIT_RATE, "syncs", "links")
+        return self.key == COMMIT_RATE or (self.key in GRAPHS and GRAPHS[self.key].is_low_bad)
 
 
 def standard_graphs() -> list[GraphDefinition]:

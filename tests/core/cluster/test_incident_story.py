@@ -38,7 +38,7 @@ def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
 
 def check_wording(story: IncidentStory) -> None:
     told = [story.title, story.why, *(" ".join(one[:2]) for one in story.evidence)]
-    texts = [*told, *story.impact, *(one.what for one in (*story.marks, *story.steps))]
+    texts = [*told, *story.impact, *(one.what for one in story.marks), *(one.what for one in story.steps)]
     sentences = Counter(one.strip(". ") for text in texts for one in text.split(". ") if one.strip())
     assert [one for one, count in sentences.items() if count > 1 and not one.startswith(("The same", "Its up"))] == []
     assert story.why
@@ -120,3 +120,10 @@ def test_writes_did_not_continue_if_another_incident_stopped_or_slowed_them() ->
     assert incident_story(links, state, UTC).impact.what == "Stopped at times."
     _truth, incidents, state = lab_incidents("killed-follower-and-slow-disk")
     assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for about 3") for one in incidents)
+
+
+def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
+    _truth, (_forced, restart), state = lab_incidents("force-new-cluster")
+    story = incident_story(restart, state, UTC)
+    assert story.duration.startswith("for up to ")
+    assert story.marks[0].what == "n3 was last seen working"

@@ -61,7 +61,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
             text = f"{change.node} was restarted."
             restart = observers[change.node].report.restart if change.node in observers else None
             shown = f"{change.node} has a new process. Its uptime began again."
-            clue = Clue(kind="stopped:restarted", node=change.node, text=shown, message=restart and restart.observation)
+            clue = Clue(
+                kind="stopped:note", node=change.node, text=shown, message=restart.observation if restart else None
+            )
             yield Finding(
                 nodes=(change.node,), text=text, level=Health.HEALTHY, since_ns=change.after_ns, clues=(clue,)
             )
