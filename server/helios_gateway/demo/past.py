@@ -23,7 +23,7 @@ _SETTLED_S: Final = 10
 
 
 class SimulatedPast:
-    """Implements `Past`. Its `cluster` stands still until all observations were taken, and then runs in real time.
+    """Implements `Past`. Its `cluster` is paused until all observations were taken, and then runs in real time.
 
     on_present: is called when the simulation has reached the present
     """
