@@ -23,7 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 MIN_RANGE_NS: Final = 60 * NS
 MAX_MARKS: Final = 6
 MAX_EVIDENCE: Final = 4
-_NOTICEABLE_S: Final = 3
+NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports, and marks that are closer cover each other."""
 _LATER_NS: Final = 8 * NS
 _COMMITS: Final = "commit_rate"
@@ -236,7 +236,7 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
 
 def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
     outage, parts = incident.outage, []
-    if incident.slow_s >= _NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
+    if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
         slow_ns = next((one.at_ns for one in incident.clues if one.cause == "slow_writes"), 0)
         parts.append((slow_ns, f"slow for about {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
@@ -250,7 +250,7 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         return Statement(what, "" if outage is None else _outage_note(outage, incident.outages, is_lasting=is_lasting))
     if not incident.wrote:
         return Statement("Unknown.", f"No write {'has been' if is_lasting else 'was'} seen in this time.")
-    if incident.unknown_s >= _NOTICEABLE_S:
+    if incident.unknown_s >= NOTICEABLE_S:
         return Statement(
             f"Unknown for about {age_text(incident.unknown_s * NS)}.", "Otherwise no interruption was seen."
         )
@@ -301,7 +301,7 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[Timeli
     if outage is not None and outage.shortest_ns:
         where = "" if outage.is_proved else "on the members that responded"
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, "Writes were possible again")):
-            if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > _NOTICEABLE_S * NS for one in marks + last):
+            if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > NOTICEABLE_S * NS for one in marks + last):
                 marks.append(TimelineMark(at_ns, what, where))
     return tuple(sorted([*marks[: MAX_MARKS - 1], *last], key=lambda one: one.at_ns))
 

@@ -98,7 +98,7 @@ class ReplayController:
         """Go to the end of a time range, so that all of it is known. If the user plays next, it begins at its start."""
         self.pause()
         self._visit_ns = since_ns
-        self._move(partial(self._seek, until_ns))
+        self._move(partial(self._seek_recorded, until_ns))
 
     def _end_visit(self) -> None:
         self._visit_ns = None
@@ -179,6 +179,12 @@ class ReplayController:
         except (*FAILURES, EmptyError) as error:
             if generation == self._generation:
                 self._show_error(error, replay or live)
+
+    async def _seek_recorded(self, at_ns: int) -> None:
+        """Go to a time, or to the last observation before it, whose state says nothing about a gap that follows."""
+        await self._seek(at_ns)
+        if (replay := self._replay) is not None and self._next is None and replay.state.now_ns < replay.now_ns():
+            await self._seek(replay.state.now_ns)
 
     async def _play_from(self, at_ns: int) -> None:
         replay = self._replay

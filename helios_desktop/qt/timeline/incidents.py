@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.incident_story import NOTICEABLE_S
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
@@ -141,6 +142,10 @@ def incident_entries(
             # If recording stopped before its end, it lasted at least until then.
             incident = replace(incident, until_ns=incident.until_ns or row.last_ns)
             writes = "Writes continued." if incident.wrote and incident.outage is None else ""
+            if incident.slow_s >= NOTICEABLE_S:
+                writes = "Writes were slow."
+            elif incident.unknown_s >= NOTICEABLE_S:
+                writes = ""
         strong, outage = sentence_of_incident(incident)
         # A condition, such as a certificate that expires, lasts for days and causes none of the changes meanwhile.
         rule = RULES.get(incident.cause)

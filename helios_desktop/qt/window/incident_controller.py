@@ -114,8 +114,7 @@ class IncidentController:
     def _show_past(self, incident: Incident, last_ns: int | None) -> None:
         self._open(incident, last_ns, is_past=True)
         if (story := self._view.story) is not None:
-            # After an end that was not recorded, there is nothing to replay.
-            self._replays.visit(story.range_ns[0], story.span_ns[1] if incident.until_ns is None else story.range_ns[1])
+            self._replays.visit(*story.range_ns)
 
     async def _find_end(self, path: Path, incident: Incident) -> None:
         found = await in_thread(partial(_read_end, path, incident))

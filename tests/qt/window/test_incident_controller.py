@@ -46,9 +46,9 @@ async def cut_off(path: Path | None) -> tuple[SimulatedStory, Incident]:
     return made, incident
 
 
-async def heal(made: SimulatedStory) -> None:
+async def heal(made: SimulatedStory, seconds: int = 70) -> None:
     await made.fault(Heal())
-    await made.run(70)
+    await made.run(seconds)
     assert not made.story.monitor.state.open_incidents
 
 
@@ -163,7 +163,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
 ) -> None:
     path, later_s = tmp_path / "demo.journal", START_S + 6 * 3_600 + 200
     made, incident = await cut_off(path)
-    await heal(made)
+    await heal(made, 25)
     await made.story.monitor.close_recording()
     later = Story(start_s=later_s, recorder=await open_recorder(path, later_s))
     later.go_live()
@@ -172,7 +172,8 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
     await visit(window, incident, until)
     assert window.panels.header.time.text() == "Past incident, 6 hours ago"
     assert "was partitioned" in window.panels.title.title
-    await until(lambda: any(len(graph.text) for graph in window.panels.charts.graphs))
+    # Its range reaches into the time without a recording, in which no member may be drawn as leader.
+    await until(lambda: window.view.now_ns <= made.story.now_ns < window.panels.charts.scale.until_ns)
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
 
 
