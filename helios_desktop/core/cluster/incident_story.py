@@ -316,6 +316,10 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
         if clue.cause == incident.cause:
             # Without a message, a note only repeats the title.
             return clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
+        if clue.kind == LOST_CLUE and any(
+            (one.kind, one.node) == ("stopped:reported", clue.node) for one in incident.clues
+        ):
+            return False  # both quote the same report
         if clue.kind == KEPT_RUNNING_CLUE:
             return len(incident.nodes) == 1 and not any(one.kind.endswith(":note") for one in incident.clues)
         is_effect = clue.cause in RULES and RULES[clue.cause].scope is Scope.EFFECT

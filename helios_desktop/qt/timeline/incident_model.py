@@ -126,7 +126,10 @@ class IncidentModel(QAbstractItemModel):
         source, log, state = self._source, self._log, self._view.state
         if source is None or self._is_waiting:
             return
-        (end, revision, second), seen = self._seen, (log.end, log.revision, self._view.now_ns // NS)
+        # Beside a past incident, a row that lasts follows the live cluster.
+        follows_live = self._view.is_past_incident and any(one.is_lasting for one in self._periods)
+        now_ns = self._today_ns if follows_live else self._view.now_ns
+        (end, revision, second), seen = self._seen, (log.end, log.revision, now_ns // NS)
         if not self._reads_all and (source.log is not log or (end < log.first and self._worker is not None)):
             self.show_source(source)  # the log was replaced, or events were dropped before they were read here
             return

@@ -15,7 +15,7 @@ from helios_desktop.qt.inspector.details_page import pretty, steps
 from helios_desktop.qt.inspector.incident_details import MAX_REASONS, IncidentDetails
 from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
 from helios_desktop.qt.window.main_window import MainWindow
-from helios_gateway.simulation.engine.faults import Partition
+from helios_gateway.simulation.engine.faults import Partition, Stop
 from tests.core.sources.etcd.polled import without_metrics
 from tests.qt.real_cluster import RealCluster
 from tests.qt.rings import Ring
@@ -60,6 +60,14 @@ async def test_why_does_not_repeat_the_headline(explain: Explain, cluster: RealC
     assert health.headline == "node-2 is probably stopped"
     for said in (health.headline, "Impact on writes", "One more failure", "Connectivity"):
         assert said not in f"{page.title} {page.text.plain_text}"
+
+
+async def test_report_that_a_member_is_stopped_is_quoted_once(explain: Explain) -> None:
+    made = SimulatedStory()
+    await made.run(12)
+    await made.fault(Stop(made.leader))
+    await made.run(12)
+    assert explain(made.story).text.plain_text.count("gateway") == 1
 
 
 async def test_what_to_do_is_concrete(explain: Explain, cluster: RealCluster) -> None:
