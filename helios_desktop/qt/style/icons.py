@@ -49,8 +49,6 @@ SHAPES: Final = {
     "copy": '<path d="M5.5 5.5H13.5V13.5H5.5ZM10.5 5.5V2.5H2.5V10.5H5.5" fill="none" stroke="currentColor" '
     'stroke-width="1.2" stroke-linejoin="round"/>',
     "document": '<path d="M4 2H9.5L12.5 5V14H4ZM9.5 2V5H12.5" fill="none" stroke="currentColor" stroke-width="1.2"/>',
-    "copy": '<path d="M5.5 5.5H13.5V13.5H5.5ZM2.5 10.5V2.5H10.5" fill="none" stroke="currentColor" '
-    'stroke-width="1.2" stroke-linejoin="round"/>',
     "bookmark": '<path d="M4.5 2.5H11.5V13.5L8 10.5 4.5 13.5Z" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "database": '<path d="M3.5 4.3C3.5 1.9 12.5 1.9 12.5 4.3S3.5 6.7 3.5 4.3V11.7C3.5 14.1 12.5 14.1 12.5 11.7V4.3" '
     'fill="none" stroke="currentColor" stroke-width="1.2"/>',
