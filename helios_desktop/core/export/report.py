@@ -61,7 +61,7 @@ MAX_RAW_LENGTH: Final = 4_000
 MAX_STORY_EVENTS: Final = 10_000
 MAX_LINES: Final = 12
 MAX_STORIES: Final = 5
-"""The most important incidents are told in full."""
+"""The most important incidents are described in full."""
 MAX_ROWS: Final = 100
 _NAME_LENGTH: Final = 18
 """How many characters of a name fit beside a lane or a line."""
@@ -194,9 +194,9 @@ def _template_values(
         tails.append(tail)
     job.update(0.85)
     summary = report_summary.read_summary(sessions, missing)
-    told = _told(summary, about)
-    stories = [incident_story(one.incident, _end_state(one, summary), clock.zone, one.end_ns) for one in told]
-    main = told[0].incident if len(told) == 1 else None
+    described = _described(summary, about)
+    stories = [incident_story(one.incident, _end_state(one, summary), clock.zone, one.end_ns) for one in described]
+    main = described[0].incident if len(described) == 1 else None
     curves = [Curves(_overlap(story.range_ns, span), story.graphs) for story in stories]
     overview = [] if main is not None else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
     for part, tail in zip(parts, tails, strict=True):
@@ -234,8 +234,8 @@ def _template_values(
     }
 
 
-def _told(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
-    """Return the incidents that are told in full, oldest first."""
+def _described(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
+    """Return the incidents that are described in full, oldest first."""
     chosen = [one for one in summary.incidents if one.incident.key == about]
     chosen = chosen or sorted(summary.incidents, key=report_summary.importance)[-MAX_STORIES:]
     return sorted(chosen, key=lambda one: one.incident.since_ns)

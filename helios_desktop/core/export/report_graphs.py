@@ -170,7 +170,7 @@ class Curve:
         return "".join(points)
 
 
-class Plot(NamedTuple):
+class GraphKind(NamedTuple):
     """What a graph shows: the series of the first of `kinds` that has any."""
 
     title: str
@@ -184,13 +184,13 @@ class Plot(NamedTuple):
         return latency_text(value) if self.unit == "ms" else amount_text(value, self.unit)
 
 
-PLOTS: Final = {
-    "latency": Plot("Latency p99", "ms", ("peer", "rpc")),
-    "round_trip": Plot("Round trip", "ms", ("round_trip",)),
-    "commit_rate": Plot("Commits", "/s", ("commit_rate",), is_low_bad=True),
-    "lag": Plot("Lag", "", ("lag",)),
-    "term": Plot("Term", "", ("term",)),
-} | {key: Plot(one.title, one.unit, ("measured",), one.high, one.is_low_bad) for key, one in GRAPHS.items()}
+GRAPH_KINDS: Final = {
+    "latency": GraphKind("Latency p99", "ms", ("peer", "rpc")),
+    "round_trip": GraphKind("Round trip", "ms", ("round_trip",)),
+    "commit_rate": GraphKind("Commits", "/s", ("commit_rate",), is_low_bad=True),
+    "lag": GraphKind("Lag", "", ("lag",)),
+    "term": GraphKind("Term", "", ("term",)),
+} | {key: GraphKind(one.title, one.unit, ("measured",), one.high, one.is_low_bad) for key, one in GRAPHS.items()}
 
 
 class Curves:
@@ -198,14 +198,14 @@ class Curves:
 
     def __init__(self, span: Range, keys: Sequence[str]) -> None:
         self.span = span
-        self.keys = [key for key in keys if key in PLOTS]
+        self.keys = [key for key in keys if key in GRAPH_KINDS]
         self._curves: dict[SeriesKey, Curve] = {}
 
     def add(self, store: SeriesStore) -> None:
         """Add the samples of these series."""
         for key, series in store.items():
             is_wanted = any(
-                key.kind in PLOTS[one].kinds and (key.kind != "measured" or key.name == one) for one in self.keys
+                key.kind in GRAPH_KINDS[one].kinds and (key.kind != "measured" or key.name == one) for one in self.keys
             )
             if not is_wanted or key.stat not in ("p99", "value") or key.rpc:
                 continue
@@ -216,7 +216,7 @@ class Curves:
 
     def of(self, graph_key: str) -> list[tuple[SeriesKey, Curve]]:
         """Return the lines of a graph. Latencies are those that the leader reported, if it did."""
-        for kind in PLOTS[graph_key].kinds:
+        for kind in GRAPH_KINDS[graph_key].kinds:
             found = [(key, curve) for key, curve in self._curves.items() if key.kind == kind and curve.columns]
             if kind == "measured":
                 found = [(key, curve) for key, curve in found if key.name == graph_key]
@@ -294,13 +294,15 @@ def graph(
     key: str, curves: Curves, state: ClusterState, colours: Mapping[str, MemberColour], during: Range | None
 ) -> ReportGraph | None:
     """Draw a graph; None without data. The usual value is the median before `during`, the time of an incident."""
-    plot, found = PLOTS[key], curves.of(key)
+    shown, found = GRAPH_KINDS[key], curves.of(key)
     if not found:
         return None
     lows, highs = np.array([curve.low for _, curve in found]), np.array([curve.high for _, curve in found])
-    scale = Scale.of(np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]]), can_be_log=plot.unit == "ms")
+    scale = Scale.of(
+        np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]]), can_be_log=shown.unit == "ms"
+    )
     first = 0 if during is None else min(COLUMNS - 1, int(percent(during[0], curves.span) / 100 * COLUMNS))
-    is_low = plot.is_low_bad and during is not None
+    is_low = shown.is_low_bad and during is not None
     since, before = (lows if is_low else highs)[:, first:], highs[:, : first if during else COLUMNS]
     since, before = since[np.isfinite(since)], before[np.isfinite(before)]
     lines: list[DrawnLine] = []
@@ -313,15 +315,15 @@ def graph(
     named = sorted((one for one in lines if one.name), key=lambda one: one.y)
     for line, y in zip(named, spread([one.y for one in named], _NAME_GAP), strict=True):
         line.y = y
-    is_high = highs.max() > plot.high > scale.bottom
+    is_high = highs.max() > shown.high > scale.bottom
     return ReportGraph(
-        plot.title,
-        plot.text(float(since.min() if is_low else since.max())) if len(since) else "",
+        shown.title,
+        shown.text(float(since.min() if is_low else since.max())) if len(since) else "",
         "lowest" if is_low else "peak",
-        f"usually {plot.text(float(np.median(before)))}" if len(before) else "",
+        f"usually {shown.text(float(np.median(before)))}" if len(before) else "",
         lines,
-        [(scale.y(value), plot.text(value) if value else "0") for value in scale.ticks],
-        (scale.y(plot.high), f"high above {plot.text(plot.high)}") if is_high else None,
+        [(scale.y(value), shown.text(value) if value else "0") for value in scale.ticks],
+        (scale.y(shown.high), f"high above {shown.text(shown.high)}") if is_high else None,
         bool(scale.bottom),
     )
 

@@ -16,7 +16,7 @@ class MemberColour(NamedTuple):
 
 
 _COLOURS: Final = (("#2fb3ae", "#087c80"), ("#c592f0", "#8a3fc7"), ("#b9e8a0", "#3f5c0c"))
-"""More colours could not be told from each other, or from those of the leader and of problems."""
+"""More colours could not be distinguished from each other, or from those of the leader and of problems."""
 _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
 
 

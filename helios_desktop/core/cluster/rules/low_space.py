@@ -83,7 +83,7 @@ RULE = Rule(
     active="the database is nearly full",
     resolved="the database was nearly full{duration} ({detail})",
     why="a database that hits its quota rejects all writes",
-    begins="The database passed 80 % of its quota",
+    begins="The database came close to its quota",
     ends="It no longer counted as nearly full",
     advice=(
         *FREE_SPACE,
