@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.replication import HIGH_LAG
 from helios_desktop.core.cluster.rule import ON_HOST, Step
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
-from helios_desktop.core.model.formatting import moment
+from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
@@ -129,7 +129,9 @@ def _is_loopback(host: str) -> bool:
 def _period(since_ns: int, over_ns: int | None) -> str:
     """Return the options of journalctl for whole minutes around an incident. UTC is the same on each machine."""
     ends = {"-S": since_ns - _MINUTE_NS} | ({} if over_ns is None else {"-U": over_ns + _MINUTE_NS})
-    return " ".join(f"{option} '{moment(at_ns, UTC):%Y-%m-%d %H:%M} UTC'" for option, at_ns in ends.items())
+    return " ".join(
+        f"{option} '{date_text(at_ns, UTC)} {minute_text(at_ns, UTC)} UTC'" for option, at_ns in ends.items()
+    )
 
 
 def quorum_steps(state: ClusterState) -> Iterator[Step]:
