@@ -242,7 +242,7 @@ class SubscriptionsButton(FlatButton):
         switches = (
             Action(
                 f"subscriptions.{topic.value}",
-                f"Subscribe to {name}",
+                f"{name} subscription",
                 partial(self._toggle, topic),
                 place,
                 tip=_CONTENTS[topic],

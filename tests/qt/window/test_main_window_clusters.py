@@ -19,7 +19,7 @@ async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: M
     panels.timeline.header.choose(EventFilter(nodes=frozenset({"node2"}), types=frozenset({"error"})))
     panels.charts.range.select(live.now_s - 10, live.now_s)
     watching.show_monitor(live.monitor)
-    assert (watching.view.node, panels.timeline.header.filter.nodes) == ("node2", {"node2"})
+    assert (watching.view.node, panels.timeline.header.filter.nodes) == ("node2", frozenset({"node2"}))
     watching.show_monitor(other.monitor)
     assert (watching.view.node, panels.side.isHidden(), panels.charts.range.selected) == (None, True, None)
     assert (panels.timeline.header.filter, panels.timeline.header.search.text()) == (EventFilter(), "")
