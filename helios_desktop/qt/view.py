@@ -144,9 +144,10 @@ class ViewContext(QObject):
         return short_names(self.state.members)
 
     def subscribe(self, topics: Iterable[Topic], *, is_on: bool = True) -> None:
-        """Turn subscriptions of the live cluster on or off."""
-        if isinstance(self.live, Monitor):
-            self.live.subscribe(self.live.topics.union(topics) if is_on else self.live.topics.difference(topics))
+        """Turn subscriptions of the shown cluster on or off. In a replay, this does nothing."""
+        source = self._source
+        if isinstance(source, Monitor):
+            source.subscribe(source.topics.union(topics) if is_on else source.topics.difference(topics))
 
     @property
     def now_ns(self) -> int:

@@ -216,6 +216,5 @@ class FakeHost:
 def view_of(story: Story, times: TimeStyle = TimeStyle.UTC) -> ViewContext:
     """Return what the parts of a window that shows this cluster share."""
     view = ViewContext(DARK, times)
-    view.live = story.monitor
     view.show(story.monitor)
     return view

@@ -156,7 +156,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     panel: GraphsPanel, view: ViewContext, live: Story
 ) -> None:
     run(live, 20)
-    view.live = live.monitor
+    view.show(live.monitor)
     view.subscribe([Topic.LATENCY], is_on=False)
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, live.monitor.topics)
