@@ -347,8 +347,10 @@ class GraphPainter:
         if self.button is not None and self.button.x() > self.area.right():
             return
         left, room, step = self.area.right() + NAME_GAP_PX, look.measures.names - NAME_GAP_PX, px + 3
-        lines = [one for one in graph.lines if one.line.name not in self._named]
-        lines = sorted(lines, key=lambda one: (one.has_ended, -one.last[1]))[: int(self.area.height() // step) + 1]
+        # A line that has ended can have a value at the pointer.
+        lines = [one for one in graph.lines if one.line.name not in self._named or one.line.name in graph.current]
+        lines.sort(key=lambda one: (one.line.name not in graph.current, -one.last[1]))
+        del lines[int(self.area.height() // step) + 1 :]
         lines.sort(key=lambda one: -one.last[1])
         values = {name: graph.definition.quantity.text(value) for name, value in graph.current.items()}
         has_values = len(graph.lines) > 1 and (graph.data.studied is None or graph.reading.point is None)
