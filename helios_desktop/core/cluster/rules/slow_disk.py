@@ -54,14 +54,20 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
         graph=name.lower().replace(" ", "_"),
     )
     shown = f"{count_text(count)} of its {count_text(total)} {name}s within {within} are slow."
-    clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=count)]
+    clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=float(count))]
     if late := sum(one.late_heartbeats for one in report.measurements):
         text += f" It sent {plural(late, 'heartbeat')} late."
         shown, mark = f"It sent {plural(late, 'heartbeat')} late within {within}.", "First late heartbeats"
         first_ns = next(one.at_ns for one in report.measurements if one.late_heartbeats)
         clues.append(
             replace(
-                clue, kind="slow_disk:late", at_ns=first_ns, text=shown, value=late, mark=mark, graph="late_heartbeats"
+                clue,
+                kind="slow_disk:late",
+                at_ns=first_ns,
+                text=shown,
+                value=float(late),
+                mark=mark,
+                graph="late_heartbeats",
             )
         )
     return Finding(
