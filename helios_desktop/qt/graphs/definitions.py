@@ -125,7 +125,7 @@ def standard_graphs() -> list[GraphDefinition]:
     )
     term = "Highest reported term. Each step is the start of an election."
     messages = "Status messages per second on each connection, averaged over 10 seconds."
-    round_trip = "Network round trip from the leader to each follower. etcd publishes a moving average every 30 s."
+    round_trip = "Network round trip from the leader to each follower. etcd publishes an average twice per minute."
     latency = GraphDefinition(
         LATENCY,
         "Latency p99",

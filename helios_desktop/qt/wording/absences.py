@@ -55,7 +55,7 @@ def round_trip_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there are no round trips between the members."""
     if len(state.members) == 1:
         return "No data: the cluster has only one member."
-    return _common_absence(state, Topic.STATUS, now_ns) or "No data yet: the leader publishes a value every 30 s."
+    return _common_absence(state, Topic.STATUS, now_ns) or "No data yet: the leader publishes a value twice per minute."
 
 
 def commit_absence(state: ClusterState, now_ns: int) -> str:
