@@ -16,6 +16,7 @@ WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/journal/recorder.py: open": "its failure is logged, and raises the alert `not_recording`",
     "helios_desktop/qt/event_rows.py: __init__": "the thread passes every exception to the loop, and continues",
     "helios_desktop/qt/history/overview_loader.py: _load_next": "the receiver of `_done` takes the result",
+    "helios_desktop/core/sources/etcd/front.py: read_from": "it takes the result of each call that it does not cancel",
     "helios_desktop/core/sources/helios/session.py: _perform": "`_run_socket` awaits it, in the task group",
 }
 

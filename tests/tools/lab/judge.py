@@ -300,7 +300,8 @@ def _time_diagnosis(score: Score, truth: Truth, expected: Expected, rows: Sequen
             score.named_s, score.cause = row.at - since, "+".join(sorted(causes))
             break
     if late is not None:
-        if repaired - late < LATE_CAUSE_WITHIN_S:
+        # If no member has ever responded, a stopped one looks like a wrong address. Any other claim is still judged.
+        if repaired - late < LATE_CAUSE_WITHIN_S or not any(row.members for row in rows if row.at < repaired):
             return
         _check_target(score, "verdict", score.verdict_s, LATE_VERDICT_WITHIN_S)
     if expected.causes and score.named_s is None:
