@@ -19,8 +19,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if not synced or synced[-1].is_receiving_snapshot or min(one.sync_ms or 0 for one in synced) >= _FAST_SYNC_MS:
             continue
         behind = unchanged(report, lambda one: one.unapplied > 0)
-        # A member that applies nothing at all has another problem.
-        if is_behind(facts.evidence, node) and behind[0].applied_index != behind[-1].applied_index:
+        # A member that applies nothing at all has another problem, and its first step after that only catches up.
+        steps = len({one.applied_index for one in behind}) - 1
+        if is_behind(facts.evidence, node) and steps > bool(facts.incident(node, "not_applying")):
             waiting = max(one.unapplied for one in behind)
             yield Finding(
                 nodes=(node,),
