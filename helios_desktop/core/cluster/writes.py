@@ -19,6 +19,7 @@ from helios_desktop.core.cluster.leadership import Leadership, is_reported_stopp
 from helios_desktop.core.cluster.state import MAX_SPANS, ObserverState, Rise, WriteHistory
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberStatus, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
@@ -32,6 +33,7 @@ _BUSY_GAP_NS: Final = 8 * NS // 5
 _SUSPICIOUS_NS: Final = 600 * NS
 """For this long after regular writes have ceased, a cluster is not called idle without proof that nothing waits."""
 _KEPT_RISES: Final = 9
+_STATUSES_UNTIL_FOUND: Final = 4
 _WARM_UP_NS: Final = 6 * NS
 """Within this time, a member that has metrics has reported them twice."""
 _REQUEST_TIMEOUT_NS: Final = 8 * NS
@@ -229,7 +231,8 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
         if troubled:
             return WriteVerdict(Writes.SLOW, "Writes are slow.", blocked, troubled=troubled)
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
-    if not is_calm or not active:
+    has_just_connected = all(len(_statuses(evidence, node)) < 2 for node in active)
+    if not is_calm or not active or (has_just_connected and evidence.capabilities.is_own_process):
         return unknown
     # A cluster with a write every few seconds must not flicker, so this waits for three of its usual pauses.
     gaps_ns = [after.at_ns - before.at_ns for before, after in pairwise(history.rises)]
@@ -267,8 +270,23 @@ def _judge_stopped(
     responding = {node for node in evidence.voters if node in evidence.valid or evidence.measurements(node)}
     if not is_quiet or not responding or not responding <= blocked.keys():
         return None
+    if is_proved or _is_still_connecting(evidence):
+        return stopped if is_proved else None
     text = "Writes are stopped, unless the other members have a quorum."
-    return stopped if is_proved else WriteVerdict(Writes.UNKNOWN, text, blocked, is_blocked_here=True)
+    return WriteVerdict(Writes.UNKNOWN, text, blocked, is_blocked_here=True)
+
+
+def _is_still_connecting(evidence: Evidence) -> bool:
+    """Return whether a member may be missing only because the first attempt to reach it has not ended, or not begun.
+
+    A login with SSH can take many seconds. Other members are tried after the second status of the first one.
+    """
+    observers = evidence.state.observers.values()
+    if not evidence.capabilities.is_own_process:
+        return False
+    if len(observers) == 1:
+        return all(len(one.report.statuses) < _STATUSES_UNTIL_FOUND and not one.report.timed_out for one in observers)
+    return any(one.phase is Phase.CONNECTING and not one.epoch for one in observers)
 
 
 def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool:
