@@ -51,6 +51,7 @@ class EtcdClient:
         self._redactor = Redactor(endpoint.credentials.password)
         self._token = ""
         self._next_login_s = 0.0
+        self._logging_in = asyncio.Lock()
         self._opening: asyncio.Task[GrpcChannel] | None = None
 
     async def close(self) -> None:
@@ -70,24 +71,23 @@ class EtcdClient:
 
     async def read(self, call: Call, timeout_s: float = STATUS_TIMEOUT_S, **fields: Any) -> str:
         """Return the response in the JSON mapping of protobuf, as etcd's own JSON API has it. Raises `CallError`."""
-        request = call.request(**fields)
+        request, token = call.request(**fields), self._token
         try:
             try:
                 response = await self._call(call, request, timeout_s)
             except GRPCError as error:
-                if not (self._credentials.has_login and self._may_login_help(error.message or "")):
+                if not (self._credentials.has_login and _may_login_help(error.message or "", token)):
                     raise
-                await self._log_in()
+                # Through a load balancer or proxy, several calls run at once. One login serves all of them.
+                async with self._logging_in:
+                    if self._token in {"", token}:
+                        await self._log_in()
                 response = await self._call(call, request, timeout_s)
         except GRPCError as error:
             raise CallError(self._failure(error)) from None
         _check_lengths(response)
         text = msgspec.json.encode(MessageToDict(response, preserving_proto_field_name=True)).decode()
         return self._redactor.data(text)
-
-    def _may_login_help(self, error: str) -> bool:
-        # Without a token, the user is the one in the client certificate.
-        return _NEEDS_LOGIN.search(error) is not None or (_NO_ROLE in error and not self._token)
 
     async def _log_in(self) -> None:
         if self.before_login is not None:
@@ -161,6 +161,11 @@ class EtcdClient:
         if error.status is Status.UNIMPLEMENTED or "content-type" in text:
             return Failure(Cause.NOT_FOUND, detail)
         return Failure(Cause.SERVER_ERROR, detail)
+
+
+def _may_login_help(error: str, token: str) -> bool:
+    # Without a token, the user is the one in the client certificate.
+    return _NEEDS_LOGIN.search(error) is not None or (_NO_ROLE in error and not token)
 
 
 def _close_opened(opening: "asyncio.Task[GrpcChannel]") -> None:
