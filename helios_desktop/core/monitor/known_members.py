@@ -7,7 +7,9 @@ import asyncio
 import hashlib
 import logging
 from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
+from itertools import chain
 from pathlib import Path
 from typing import Annotated, Final, NoReturn
 
@@ -25,6 +27,8 @@ from helios_desktop.core.system.root import check_trusted
 from helios_desktop.core.system.threads import in_thread
 
 _MAX_BYTES: Final = 1024 * 1024
+_SOCKET_STARTS: Final = ("/", "@")
+"""The relative path of a socket can look like a host and a port."""
 _Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
 """By the name of their observer. It has no scheme, so a file cannot turn off TLS or choose another source."""
 
@@ -44,9 +48,9 @@ class KnownMembers:
 
     def addresses(self) -> Mapping[Address, Identity]:
         """Return which member was at each address. Invalid addresses are left out."""
-        model = self._config.address
         found = {}
         for name, identity in self._members.items():
+            model = self._model_for(name)
             try:
                 address = parse_address(str(model).removesuffix(model.name) + name)
             except AddressError:
@@ -54,6 +58,16 @@ class KnownMembers:
             if address.name == name:
                 found[address] = identity
         return found
+
+    def _model_for(self, name: str) -> Address:
+        """Return an address with the scheme and the user that the member with this name was reached with."""
+        addresses = self._config.addresses
+        same_server = (one for one in addresses if name.startswith(f"{one.host_and_port}/"))
+        model = next(chain(same_server, (one for one in addresses if not one.is_ssh), addresses))
+        # A member that is reached at a socket can list others with a host and a port.
+        if model.is_socket and model.host.startswith(_SOCKET_STARTS) and not name.startswith(_SOCKET_STARTS):
+            return replace(model, is_socket=False)
+        return model
 
     def update(self, state: ClusterState) -> None:
         """Remember the members that respond, and forget those that were removed, or belong to another cluster."""

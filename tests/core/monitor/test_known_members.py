@@ -114,3 +114,20 @@ def test_root_ignores_a_file_that_another_user_can_change(tmp_path: Path, monkey
     (tmp_path / "members").chmod(0o777)
     monkeypatch.setattr("helios_desktop.core.system.root.is_root", lambda: True)
     assert names(KnownMembers(CONFIG, tmp_path)) == []
+
+
+@pytest.mark.parametrize(
+    ("named", "name", "expected"),
+    [
+        ("unix:///run/etcd.sock", "10.0.0.2:2379", "etcd://10.0.0.2:2379"),
+        ("unixs:///run/etcd.sock", "10.0.0.2:2379", "etcds://10.0.0.2:2379"),
+        ("unix:///run/etcd.sock", "/run/other.sock", "unix:///run/other.sock"),
+        ("unix://localhost:1", "localhost:2", "unix://localhost:2"),
+        ("ssh://alice@cp1,bob@cp2", "cp2/10.0.0.3:2379", "ssh://bob@cp2/10.0.0.3:2379"),
+        ("ssh://cp1,etcds://b:2379", "c:2379", "etcds://c:2379"),
+        ("etcds://b:2379,ssh://cp1", "cp1/10.0.0.3:2379", "ssh://cp1/10.0.0.3:2379"),
+    ],
+)
+def test_member_is_recalled_the_way_it_was_reached(tmp_path: Path, named: str, name: str, expected: str) -> None:
+    config = replace(CONFIG, addresses=parse_addresses(named))
+    assert names(with_file(tmp_path, json.dumps({name: IDS}), config)) == [expected]
