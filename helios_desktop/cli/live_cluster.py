@@ -46,7 +46,9 @@ RETRY_INTERVAL_S: Final = 30.0
 CLOSE_TIMEOUT_S: Final = 1.5
 
 _STOPPED_PHASES: Final = frozenset({Phase.REJECTED, Phase.CLOSED})
-_PERMANENT_CAUSES: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
+_PERMANENT_CAUSES: Final = frozenset(
+    {Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED, Cause.SSH_DENIED, Cause.SSH_CANCELLED}
+)
 """A command cannot ask for other credentials, and to retry the same ones would lock the account."""
 _EXIT_CODES: Final = {
     FailureKind.CREDENTIALS_REFUSED: ExitCode.CREDENTIALS_REFUSED,

@@ -190,6 +190,18 @@ async def test_refused_password_stops_tail(
     assert "2 messages" in err.getvalue()
 
 
+@pytest.mark.parametrize("cause", [Cause.SSH_DENIED, Cause.SSH_CANCELLED])
+async def test_refused_or_cancelled_ssh_login_is_not_repeated(
+    out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch, cause: Cause
+) -> None:
+    monkeypatch.setattr(live_cluster, "RETRY_INTERVAL_S", 0.0)
+    refused = phase(Phase.REJECTED, cause, observer="other:1")
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, refused, PONG, PONG, PONG, gateways="gw:8080,other:1")
+    assert await run(monitor, out, err) == ExitCode.SUCCESS
+    assert monitor.reconnects == 0
+    assert "other:1: SSH login" in err.getvalue()
+
+
 @pytest.mark.parametrize("is_refused_first", [True, False])
 async def test_refused_password_at_one_gateway_does_not_stop_the_others(
     out: OutputStream, err: OutputStream, is_refused_first: bool
