@@ -282,7 +282,7 @@ class Monitor:
         for name, session in self._sessions.items():
             observer = self.state.observers.get(name)
             if observer is not None and observer.node == node and observer.phase is Phase.BACKOFF:
-                session.reconnect_now()
+                session.skip_backoff()
 
     def disconnect(self) -> None:
         """Disconnect from all gateways, and stay offline until `reconnect_now`."""

@@ -135,6 +135,9 @@ class SourceSession(Protocol):
     def reconnect_now(self) -> None:
         """Connect now: skip a backoff, and retry what was rejected."""
 
+    def skip_backoff(self) -> None:
+        """End a backoff although the user has not asked for it: a login that was refused or cancelled stays so."""
+
     def disconnect(self) -> None:
         """Disconnect, and stay offline until `reconnect_now`."""
 

@@ -62,6 +62,9 @@ class DirectRoute:
     def retry_now(self) -> None:
         """Do nothing."""
 
+    def skip_backoff(self) -> None:
+        """Do nothing."""
+
     async def open_api(self, protocol: asyncio.Protocol) -> DirectStream:
         """See `Route`."""
         return await self._open(self._address, protocol, HTTP_2)

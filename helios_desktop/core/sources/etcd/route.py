@@ -36,6 +36,9 @@ class Route(Protocol):
     def retry_now(self) -> None:
         """Let the next `prepare` skip its backoff, and try again what was refused or cancelled."""
 
+    def skip_backoff(self) -> None:
+        """Let the next `prepare` skip its backoff, but not try again what was refused or cancelled."""
+
     async def open_api(self, protocol: asyncio.Protocol) -> Stream:
         """Connect `protocol` to the client port, for HTTP/2."""
 

@@ -205,6 +205,12 @@ class EtcdSession:
                 self._link.route.retry_now()
             self._wake_up.set()
 
+    def skip_backoff(self) -> None:
+        """Poll now. Even during a backoff, the route can have a login that was refused, and that is not repeated."""
+        if self._link is not None:
+            self._link.route.skip_backoff()
+        self._wake_up.set()
+
     def disconnect(self) -> None:
         """Stop polling until `reconnect_now`."""
         if self._phase is not Phase.CLOSED:

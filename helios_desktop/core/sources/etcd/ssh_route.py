@@ -144,6 +144,13 @@ class SshRoute:
         for machine in (self._named, self._own or self._named):
             machine.retry_now()
 
+    def skip_backoff(self) -> None:
+        """See `Route`."""
+        self._ports.clear()
+        for attempts in (*self._visits.values(), self._named.logins, (self._own or self._named).logins):
+            if not _is_final(attempts.failure):
+                attempts.reset()
+
     async def log_in(self) -> SshMachine:
         """Log in to the member's machine, or to another one if that has never worked. Return which it is."""
         own = self._own = self._own or await self._find_own_machine()

@@ -221,6 +221,10 @@ class HeliosSession:
         """Connect now: skip a backoff, and retry what was rejected. Has no effect while connected."""
         self._add_input(Connect())
 
+    def skip_backoff(self) -> None:
+        """Connect now. Call it only during a backoff, when nothing was rejected."""
+        self.reconnect_now()
+
     def disconnect(self) -> None:
         """Disconnect, and stay offline until `reconnect_now`."""
         self._add_input(Disconnect())

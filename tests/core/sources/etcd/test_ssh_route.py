@@ -4,6 +4,7 @@ import asyncio
 import contextlib
 import datetime as dt
 import os
+import random
 import signal
 import socket
 import ssl
@@ -17,7 +18,9 @@ import trustme
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Kind, Phase, connection_change
+from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.responses import CERTIFICATE, Member
@@ -25,6 +28,7 @@ from helios_desktop.core.sources.etcd.ssh_route import SshRoute
 from helios_desktop.core.sources.failures import CallError, explain
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.sources.streams import Receiver
+from helios_desktop.core.system.tasks import in_background
 from tests.core.sources.etcd.fake_member import FakeMember, Watched, session_with
 from tests.core.sources.ssh.nodes import PASSWORD, Laptop, Node, User, until
 from tests.trust import trusting
@@ -201,6 +205,29 @@ async def test_member_gets_its_own_login_or_is_reached_through_another(laptop: L
         # It may listen only on its own loopback address, so this refusal does not show that it has stopped.
         async with session_with(endpoint_of(member, host="cp2")) as watched:
             assert "no login to cp2" in await message_of(watched, Cause.SSH_UNREACHABLE)
+
+
+async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Laptop) -> None:
+    first, second = install(laptop.add_node("cp1")), laptop.add_node("cp2")
+    first.write("/etc/hosts", "0.0.0.0 cp2\n")
+    second.write("/etc/ssh/keys", "")
+    second.write("/boot", 'echo attempt >>"$0/auth.log"')
+    async with serving() as member:
+        address = endpoint_of(member, host="cp2").address
+        monitor = Monitor(ClusterConfig("", (address,), Credentials()), now_ns=make_clock(), rng=random.Random(1))
+
+        def has_phase(phase: Phase) -> bool:
+            return any((one.node, one.phase) == ("n1", phase) for one in monitor.state.observers.values())
+
+        async with in_background(monitor.run(), "monitor"):
+            await until(lambda: has_phase(Phase.LIVE))
+            for process in first.processes():
+                with contextlib.suppress(ProcessLookupError):
+                    os.kill(process, signal.SIGKILL)
+            await until(lambda: has_phase(Phase.BACKOFF))
+            monitor._reconnect_to("n1")
+            await until(lambda: has_phase(Phase.LIVE))
+    assert second.log().count("attempt") == 1
 
 
 @pytest.mark.parametrize(
