@@ -14,6 +14,7 @@ from typing import Final
 
 from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.front import sample_members, through_front
@@ -106,7 +107,9 @@ class MemberFinder:
     async def _sender_at(self, address: Address) -> str:
         if not self._may_try():
             return ""
-        endpoint = replace(self._endpoint, address=address)
+        # Behind a tunnel, a loopback address belongs to another program, which must not get the password.
+        credentials = Credentials() if address.is_loopback else self._endpoint.credentials
+        endpoint = replace(self._endpoint, address=address, credentials=credentials)
         route = open_route(endpoint)
         client = EtcdClient(endpoint, route)
         try:

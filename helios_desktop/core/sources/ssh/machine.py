@@ -166,6 +166,8 @@ class SshMachine:
         settings, has_user = self._settings, self._machines.questions.ask is not None
         if not has_user:
             yield "-oBatchMode=yes"
+        if "gssapidelegatecredentials" in settings:
+            yield "-oGSSAPIDelegateCredentials=no"  # like the agent, a Kerberos ticket is not needed there
         if self.peer and "hostkeyalias" in settings:
             yield f"-oHostKeyAlias={self.peer}"
         # This timeout would also run while a jump host waits for the user.

@@ -9,6 +9,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.system.tasks import in_background
 from tests.core.sources.etcd.fake_member import FakeMember, status_of, watching
 from tests.e2e.etcd.cluster import until
@@ -40,6 +41,16 @@ async def test_through_a_tunnel_no_other_member_is_watched() -> None:
     async with watching(first) as watched:
         await watched.more_statuses(10)
     assert watched.found == {}
+
+
+async def test_local_server_at_the_address_of_a_tunnelled_member_gets_no_password() -> None:
+    first = FakeMember()
+    async with FakeMember(number=7).serving() as stranger:
+        first.urls, stranger.has_users = [stranger.url], True
+        async with watching(first, Credentials("root", "secret")) as watched:
+            await watched.until(lambda: stranger.calls)
+            await watched.more_statuses(10)
+    assert stranger.count(Call.LOGIN) == 0
 
 
 async def test_members_are_watched_if_only_the_first_advertises_a_wrong_url() -> None:
