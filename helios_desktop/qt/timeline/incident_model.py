@@ -227,7 +227,7 @@ class IncidentModel(QAbstractItemModel):
         self.entries = list({entry.key: entry for entry in entries}.values())
         self._serials = {one.key: self._serials.get(one.key) or next(self._next_serial) for one in self.entries}
         self._rows = {serial: row for row, serial in enumerate(self._serials.values())}
-        moved = [self.index_of(entry and entry.key, line and line.number) for entry, line in places]
+        moved = [self.index_of(entry.key if entry else None, line and line.number) for entry, line in places]
         self.changePersistentIndexList(indexes, moved)
         self.layoutChanged.emit()
 

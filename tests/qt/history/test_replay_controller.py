@@ -157,7 +157,7 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
     assert story.monitor.history is not None
     lost, elected = (events_of(story.monitor.history, name)[-1] for name in ("leader_lost", "leader_change"))
     window.panels.charts.event_activated.emit(lost)
-    assert chosen() == (lost, "leader_lost")
+    await until(lambda: chosen() == (lost, "leader_lost"))
     window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: window.history_controller.replay is not None)
     await until(lambda: chosen() == (lost, "leader_lost"))
