@@ -33,8 +33,8 @@ from helios_desktop.core.sources.proxies import proxy_of
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
 from helios_desktop.core.sources.streams import certificate_of, open_stream
-from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
-from helios_desktop.core.sources.tls_diagnosis import client_certificate, diagnose, find_rejection
+from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, client_certificate
+from helios_desktop.core.sources.tls_diagnosis import diagnose, find_rejection
 from helios_desktop.core.sources.x509 import X509
 from helios_desktop.core.system.tasks import in_background
 

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.x509 import X509, read_pem
 
 HTTP_1: Final = "http/1.1"
 HTTP_2: Final = "h2"
@@ -131,3 +132,11 @@ def _version(path: str) -> object:
     except (OSError, ValueError):
         return None
     return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+
+
+def client_certificate(tls: Tls) -> X509 | None:
+    """Return the client certificate as it is in its file now; None if there is none."""
+    try:
+        return read_pem(Path(rereadable(tls.cert_file)).read_bytes()) if tls.cert_file else None
+    except OSError:
+        return None

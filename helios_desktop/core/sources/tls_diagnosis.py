@@ -7,7 +7,6 @@ import asyncio
 import ssl
 import time
 from contextlib import suppress
-from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
@@ -17,8 +16,7 @@ from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error, ssl_error_in
 from helios_desktop.core.sources.streams import Receiver, certificate_of, open_stream
-from helios_desktop.core.sources.tls import HTTP_1, Tls, TrustError, rereadable
-from helios_desktop.core.sources.x509 import X509, read_pem
+from helios_desktop.core.sources.tls import HTTP_1, Tls, TrustError, client_certificate
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
@@ -86,14 +84,6 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
 def rejection(error: BaseException | None, address: Address, tls: Tls) -> Failure | None:
     """Return why the server has rejected this client, if the error is its alert. It does not connect."""
     return _failure(address, _rejected_text(tls)) if _is_rejection(error, tls) else None
-
-
-def client_certificate(tls: Tls) -> X509 | None:
-    """Return the client certificate as it is in its file now; None if there is none."""
-    try:
-        return read_pem(Path(rereadable(tls.cert_file)).read_bytes()) if tls.cert_file else None
-    except OSError:
-        return None
 
 
 def _failure(address: Address, text: str) -> Failure:

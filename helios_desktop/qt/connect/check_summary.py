@@ -16,7 +16,7 @@ from helios_desktop.core.monitor.cluster_check import POLLED_INSTEAD, ClusterChe
 from helios_desktop.core.monitor.connection_check import check_plan
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
-from helios_desktop.core.sources.tls_diagnosis import client_certificate
+from helios_desktop.core.sources.tls import client_certificate
 from helios_desktop.qt.connect.certificate_files import day_text, renewal_command
 
 _PHRASES: Final = {
