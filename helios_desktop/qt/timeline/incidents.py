@@ -142,7 +142,9 @@ def incident_entries(
             # If recording stopped before its end, it lasted at least until then.
             incident = replace(incident, until_ns=incident.until_ns or row.last_ns)
             writes = "Writes continued." if incident.wrote and incident.outage is None else ""
-            if incident.slow_s >= NOTICEABLE_S:
+            if incident.saw_outage and incident.outage is None:
+                writes = "Writes were stopped at times."
+            elif incident.slow_s >= NOTICEABLE_S:
                 writes = "Writes were slow."
             elif incident.unknown_s >= NOTICEABLE_S:
                 writes = ""

@@ -121,6 +121,18 @@ def incidents(qtbot: QtBot) -> Iterator[Incidents]:
     assert tester.model() is made.model
 
 
+@pytest.mark.parametrize(
+    ("suffered", "said"),
+    [({"slow_s": 38}, "Writes were slow."), ({"saw_outage": True}, "Writes were stopped at times.")],
+)
+def test_row_says_that_writes_suffered_from_another_incident(
+    incidents: Incidents, suffered: dict[str, object], said: str
+) -> None:
+    over = incident(10, until_s=51)
+    incidents.add(incident(10), replace(over, body=replace(over.body, **suffered)))
+    assert f"node1 was partitioned. {said}" in incidents.rows[0]
+
+
 def test_newest_incident_is_first_and_one_that_is_over_has_one_row(incidents: Incidents) -> None:
     incidents.add(incident(10), change(12, "a"), change(12, "a"), incident(10, until_s=51), incident(100, "node2"))
     incidents.add(incident(100, "node2", until_s=104))
