@@ -36,10 +36,16 @@ class FlatButton(QAbstractButton):
         self._colour = self._quiet_colour = self._focus = QColor()
         self._fill: QColor | None = None
         self._follows_theme = False
+        self._least_px: int | None = None
         self.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_Hover)
         self.setText(text)
+
+    def allow_shrinking(self, least_px: int) -> None:
+        """Let a layout that lacks room make it this narrow. The text then ends with an ellipsis."""
+        self._least_px = least_px
+        self.setSizePolicy(QSizePolicy.Policy.Maximum, QSizePolicy.Policy.Fixed)
 
     def set_font_size(self, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
         """Set the font size in pixels, and the weight."""
@@ -85,8 +91,9 @@ class FlatButton(QAbstractButton):
         return QSize(ceil(sum(self._parts()) + (ICON_PX if self._opens else 0)) + 2 * padding, 30)
 
     def minimumSizeHint(self) -> QSize:
-        """Return the same size: a button is never cut."""
-        return self.sizeHint()
+        """Return the same size, unless it may shrink."""
+        size = self.sizeHint()
+        return size if self._least_px is None else size.boundedTo(QSize(self._least_px, size.height()))
 
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw the background, the symbol and both texts."""
@@ -112,7 +119,11 @@ class FlatButton(QAbstractButton):
         painter.setFont(ui_font(self._px, self._weight))
         painter.setPen(colour)
         line = QRectF(left + symbol, 0, self.width(), self.height())
-        painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, self.text())
+        shown = self.text()
+        if self._least_px is not None and (lacking := self.sizeHint().width() - self.width()) > 0:
+            text -= lacking
+            shown = QFontMetricsF(painter.font()).elidedText(shown, Qt.TextElideMode.ElideRight, text)
+        painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, shown)
         if self._quiet:
             painter.setFont(ui_font(self._px))
             painter.setPen(self._quiet_colour)

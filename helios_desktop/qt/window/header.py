@@ -41,6 +41,7 @@ from helios_desktop.qt.wording.connection_text import (
 _MINUTE_NS: Final = 60 * NS
 _BADGE_PX: Final = 18
 _DEMO_BUTTON_PX: Final = 150
+_LEAST_NAME_PX: Final = 100
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
@@ -164,7 +165,7 @@ class Header(QWidget):
         if source is None:
             return
         self.cluster.show_parts(source.config.name, "")
-        show_tip(self.cluster, "\n".join(str(address) for address in source.config.addresses))
+        show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
         environment = environment_of(source)
         is_wide = self.width() >= _WORDS_FROM_PX
         warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
@@ -343,6 +344,7 @@ class Header(QWidget):
         row = self._row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
         self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
+        self.cluster.allow_shrinking(_LEAST_NAME_PX)
         row.addWidget(self.cluster)
         row.addWidget(self.badge)
         row.addWidget(self.insecure)
