@@ -248,13 +248,14 @@ class Header(QWidget):
         theme, band = self._view.theme, self._band
         is_plain = band.fill == theme.background
         ink = theme.text_secondary if is_plain else band.quiet
+        on_button = ink if is_plain else band.text
         self.wait.set_colours(ink, band.quiet, band.strong)
         bar = (theme.on_accent,) * 3 if self._is_past else (ink, band.quiet, band.strong)
         for button in self._bar.findChildren(FlatButton):
             if button is self.pause and self._is_past:
                 button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
             elif button is self.subscriptions and button.text():
-                button.set_colours(theme.text if is_plain else band.text, ink, theme.accent, band.button)
+                button.set_colours(theme.text if is_plain else band.text, on_button, theme.accent, band.button)
             elif button is not self.cluster:
                 button.set_colours(*bar)
         name = theme.on_accent if self._is_past else theme.text if is_plain else band.text
