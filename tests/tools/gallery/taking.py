@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator, Iterable
 from pathlib import Path
 
 from msgspec import Struct
+from PySide6.QtGui import QPainter, QPixmap
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import DARK, LIGHT, Theme
@@ -61,6 +62,7 @@ async def _take_one(stage: Stage, panel: Panel, state: str, theme: Theme, folder
             return None
         with listening(shown) as written:
             pixmap = shown.grab()
+        _put_on_background(pixmap, theme)
         scale = shown.devicePixelRatio()
         found = faults(shown, written) + nameless(shown) + unreachable(shown) + disordered(shown)
         if scale > 1:  # else lines are thinner than a pixel, and their colour is never whole
@@ -72,6 +74,13 @@ async def _take_one(stage: Stage, panel: Panel, state: str, theme: Theme, folder
         return Picture(panel.group, panel.title, state, theme.name, scale, name, shown.width(), tuple(found))
     finally:
         await stage.put_away(shown)
+
+
+def _put_on_background(pixmap: QPixmap, theme: Theme) -> None:
+    """Fill what a panel leaves transparent, as its window does; the contrast would be measured against black."""
+    with QPainter(pixmap) as painter:
+        painter.setCompositionMode(QPainter.CompositionMode.CompositionMode_DestinationOver)
+        painter.fillRect(pixmap.rect(), theme.background)
 
 
 _QUICKLY = 70
