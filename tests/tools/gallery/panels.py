@@ -139,7 +139,7 @@ async def _why(stage: Stage) -> QWidget:
     return stage.window.panels.side
 
 
-def _past_incident(part: Callable[[Stage], QWidget]) -> Find:
+def _past_incident(part: Find) -> Find:
     """A part of the window, while it shows the first incident that is over."""
 
     async def find(stage: Stage) -> QWidget:
@@ -150,7 +150,7 @@ def _past_incident(part: Callable[[Stage], QWidget]) -> Find:
         stage.window.show_incident(next(one for one in bodies if isinstance(one, Incident) and one.until_ns))
         await until(lambda: view.is_replay)
         await stage.settle()
-        return part(stage)
+        return await part(stage)
 
     return find
 
@@ -281,12 +281,12 @@ SHOWN: Final = (
     Panel(PANELS, "More graphs", GraphList, _of(lambda stage: stage.window.panels.graph_list)),
     Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),
     Panel(PANELS, "Why?", SidePanel, _why, ALL - {"empty"}),
-    Panel(FRAME, "Past incident", MainWindow, _past_incident(lambda stage: stage.window), frozenset({"live"})),
+    Panel(FRAME, "Past incident", MainWindow, _past_incident(_sized(1366, 768)), frozenset({"live"})),
     Panel(
         PANELS,
         "Title of a past incident",
         IncidentTitle,
-        _past_incident(lambda stage: stage.window.panels.title),
+        _past_incident(_of(lambda stage: stage.window.panels.title)),
         frozenset({"live", "long", "scripts"}),
     ),
     Panel(PANELS, "Node", SidePanel, _node, ALL - {"empty", "loading"}),

@@ -54,6 +54,8 @@ class Stage:
     async def put_away(self, shown: QWidget) -> None:
         """Close what was opened, and bring the window back to what it was."""
         self.window.view.open_node(None)
+        if self.window.view.is_past_incident:
+            self.window.go_live()
         if isinstance(shown, SidePanel):
             shown.hide()
         elif isinstance(shown, AllClusters) and self.cluster is not None:
