@@ -314,7 +314,12 @@ class SeriesStore:
             return
         if observer.is_catching_up:
             return  # the gateway repeats old values after a reconnect
-        known = before.observers.get(observation.observer)
+        self._add_reported(before.observers.get(observation.observer), observer, after, observation)
+
+    def _add_reported(
+        self, known: ObserverState | None, observer: ObserverState, after: ClusterState, observation: Observation
+    ) -> None:
+        """Add what `observer` has reported since it was `known`."""
         last_latency, last_status = (None, None) if known is None else (known.report.latency, known.report.status)
         latency, status = observer.report.latency, observer.report.status
         has_latency = latency is not None and latency is not last_latency
