@@ -226,9 +226,9 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
     is_loss = not (rule.disturbs or rule.is_planned) and any(one.kind == LOST_CLUE for one in incident.clues)
     if votes is not None and is_loss and rule.ends:
         if not has_quorum and (outage is None or outage.is_proved):
-            return (
-                f"{why}. That left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
-            )
+            left = f"{votes.left} of {plural(votes.voters, 'vote')}"
+            needs = "needs" if is_lasting else "needed"
+            return f"{why}. That left {left}, and a leader {needs} {votes.quorum}."
         if votes.left == votes.quorum < votes.voters and outage is None and not incident.saw_outage:
             return f"{why}. One more failure would {'stop' if is_lasting else 'have stopped'} writes."
     return f"{why}."

@@ -37,6 +37,7 @@ _IRREGULAR: Final = {
 _REGULAR: Final = (
     *("arrive", "belong", "claim", "complete", "differ", "disagree", "explain", "fail", "miss", "need", "refuse"),
     *("report", "respond", "use", "wait", "work", "receive", "exist", "expire", "reach"),
+    *("block", "force", "interrupt", "look"),
 )
 _PAST: Final = _IRREGULAR | {
     verb + ending: verb.removesuffix("e") + "ed"
@@ -44,7 +45,10 @@ _PAST: Final = _IRREGULAR | {
     for ending in ("", "es" if verb.endswith(("s", "ch")) else "s")
 }
 """The verbs that findings use in the present tense. None of them may be used as a noun there."""
-_VERB: Final = re.compile(r"(?<![^ ])(?<!\bnot )(?<!\bto )(?<!\bcan )(?<!\bcannot )(?<!\bmay )[a-z]+(?=[,.:]?(?: |$))")
+_VERB: Final = re.compile(
+    r"(?<![^ ])(?<!\bnot )(?<!\bto )(?<!\bcan )(?<!\bcannot )(?<!\bmay )"
+    r"(?<!\bwould )[a-z]+(?=[,.:]?(?: |$))"
+)
 
 
 def as_sentence(phrase: str, name: str = "") -> str:

@@ -22,7 +22,10 @@ from tests.tools.lab.truth import Truth
 from tests.tools.truth.faults import CAUSES
 from tests.tools.truth.run import ALL_GATEWAYS, Run, Scenario
 
-_PRESENT = re.compile(r"\b(is|are|has|does|runs|responds|refuses|reports|waits|gets|takes)\b")
+_PRESENT = re.compile(
+    r"\b(is|are|has|does|runs|responds|refuses|reports|waits|gets|takes|needs|blocks|looks|counts|locks|hits|lowers"
+    r"|forces|interrupts|remains|would \w+ed)\b"
+)
 
 
 @cache
