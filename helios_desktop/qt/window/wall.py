@@ -142,11 +142,11 @@ class WallDisplay(QWidget):
         level, headline = view.health.level, self.headline
         band = theme.band(level)
         painter.fillRect(QRectF(0, 0, width, 336), band.fill)
-        end = draw_text(painter, QPointF(_MARGIN, 54), source.config.name, band.text, _TEXT, SEMIBOLD)
+        end = draw_text(painter, QPointF(_MARGIN, 54), source.config.name, band.text, _TEXT, SEMIBOLD, width / 2.4)
         word = "REPLAY" if view.is_replay else environment_of(source)
         fill = band.button if is_production(word) else None
         end = draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)
-        draw_text(painter, QPointF(end + 24, 54), view.names.label, band.quiet, _TEXT, width=width / 3)
+        
         times = clock_style(view.times)
         clock = f"{minute_text(view.now_ns, times)} {zone_label(times, view.now_ns)}"
         before = draw_text_before(painter, QPointF(width - _MARGIN, 54), clock, band.quiet, _TEXT)
@@ -158,6 +158,7 @@ class WallDisplay(QWidget):
         before = draw_text_before(painter, QPointF(before - 48, 54), text, band.quiet, _TEXT)
         if text:
             draw_symbol(painter, symbol, QPointF(before - 28, 54), band.text, 28)
+        draw_text(painter, QPointF(end + 24, 54), view.names.label, band.quiet, _TEXT, width=before - end - 96)
         left = float(_MARGIN)
         if level is not Health.HEALTHY:
             draw_symbol(painter, LEVEL_SYMBOLS[level], QPointF(left + 42, 160), band.strong, 80)
