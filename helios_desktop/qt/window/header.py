@@ -41,7 +41,7 @@ from helios_desktop.qt.wording.connection_text import (
 _MINUTE_NS: Final = 60 * NS
 _BADGE_PX: Final = 18
 _DEMO_BUTTON_PX: Final = 150
-_LEAST_NAME_PX: Final = 100
+_LEAST_TEXT_PX: Final = 100
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
@@ -196,7 +196,7 @@ class Header(QWidget):
             text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
             self.pause.show_parts("Pause", "pause")
-        show_tip(self.live, "" if self._is_past else recording_text(source))
+        show_tip(self.live, self.live.text() if self._is_past else recording_text(source))
         if not self._is_past:
             band = self._band
             if source.config.colour:
@@ -345,7 +345,8 @@ class Header(QWidget):
         row = self._row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
         self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
-        self.cluster.allow_shrinking(_LEAST_NAME_PX)
+        for button in (self.cluster, self.live):
+            button.allow_shrinking(_LEAST_TEXT_PX)
         row.addWidget(self.cluster)
         row.addWidget(self.badge)
         row.addWidget(self.insecure)
