@@ -10,6 +10,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QAbstractButton, QApplication, QFileDialog, QWidget
 from shiboken6 import isValid
 
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.qt.window.main_window import MainWindow
 
 _KEYS: Final = (
@@ -32,7 +33,11 @@ _CHOICES: Final = (
     ("type", 6),
     ("size", 4),
     ("close", 6),
+    ("incident", 3),
 )
+
+
+_SEARCHED_EVENTS: Final = 2_000
 
 
 class Hand:
@@ -62,6 +67,8 @@ class Hand:
                 self._type()
             case "act":
                 self._act(window)
+            case "incident":
+                self._open_incident(window)
             case "size":
                 size = self._rng.randint(300, 1900), self._rng.randint(200, 1000)
                 self._say(f"resize to {size}")
@@ -134,6 +141,17 @@ class Hand:
         name = self._rng.choice(offered)
         self._say(f"action {name}")
         window.commands[name].trigger()
+
+    def _open_incident(self, window: MainWindow) -> None:
+        """Open one as its row in the timeline does, which a random click hardly ever hits."""
+        if window.view.source is None:
+            return
+        log = window.view.source.log
+        bodies = (log[number].body for number in range(max(log.first, log.end - _SEARCHED_EVENTS), log.end))
+        if incidents := [body for body in bodies if isinstance(body, Incident)]:
+            incident = self._rng.choice(incidents)
+            self._say(f"open an incident that {'lasts' if incident.until_ns is None else 'is over'}")
+            window.show_incident(incident)
 
     def _answer(self, chooser: QFileDialog) -> None:
         """Name a file, or none. What stands in the dialog is Qt's, and so are the faults of its list."""
