@@ -323,5 +323,7 @@ def entry_duration_text(entry: Entry, now_ns: int) -> str:
     if until_ns <= entry.since_ns or not entry.has_duration:
         return ""
     duration_ns = until_ns - entry.since_ns
+    if not entry.is_lasting and duration_ns >= NS:
+        duration_ns = (until_ns // NS - entry.since_ns // NS) * NS  # as in the title of its story
     text = age_text(duration_ns) if duration_ns >= NS else duration_text(duration_ns)
     return f"> {text}" if entry.is_at_least else text

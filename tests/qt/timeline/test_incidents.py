@@ -38,7 +38,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.changes import MAX_KEPT
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incident_model import IncidentModel
-from helios_desktop.qt.timeline.incidents import MAX_LINES
+from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recorded import Recorded, Recording
@@ -416,3 +416,8 @@ async def test_lasting_incident_names_the_new_leader_and_the_recording_has_a_row
     assert (first.colour, first.quiet.startswith("Writes ")) == (DARK.critical, True)
     assert (last.strong, last.symbol) == ("Demo started.", "plus")
     await asyncio.sleep(0)
+
+
+def test_the_duration_of_a_past_incident_fits_its_times_in_whole_seconds() -> None:
+    entry = Entry(("incident", 1), round(50.6 * NS), round(77.1 * NS), "node2 was stopped.")
+    assert entry_duration_text(entry, 100 * NS).split() == ["27", "s"]
