@@ -146,7 +146,6 @@ class WallDisplay(QWidget):
         word = "REPLAY" if view.is_replay else environment_of(source)
         fill = band.button if is_production(word) else None
         end = draw_label(painter, QPointF(end + 18, 54), word, band.text, fill, 24)
-        
         times = clock_style(view.times)
         clock = f"{minute_text(view.now_ns, times)} {zone_label(times, view.now_ns)}"
         before = draw_text_before(painter, QPointF(width - _MARGIN, 54), clock, band.quiet, _TEXT)
