@@ -125,7 +125,7 @@ STATES: Final[dict[str, State]] = {
     "long": State("Long names", _long, selects="node_unreachable"),
     "large": State("Largest values", _large, selects="leader_change"),
     "eleven": State("Values of 11 digits", _eleven, selects="leader_change"),
-    "scripts": State("Other scripts", _scripts, selects="leader_lost"),
+    "scripts": State("Other scripts", _scripts, selects="leader_change"),
     "stale": State("Stale", _stale),
     "turned-off": State("Subscriptions turned off", _turned_off),
     "held": State("Held", _live, then="hold", goes_on_s=23),
