@@ -64,7 +64,9 @@ async def test_health_is_unknown_at_first_if_members_do_not_report(
     nodes: Nodes, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(api, "SETTLE_S", 0.1)
-    async with connect(nodes.addresses.split(",")[0], username="admin", password="admin123") as cluster:
+    # With only one address of a simulation, it would follow all members.
+    addresses = f"{nodes.addresses.split(',')[0]},127.0.0.1:1"
+    async with connect(addresses, username="admin", password="admin123") as cluster:
         assert cluster.health.level is Health.UNKNOWN
 
 

@@ -48,13 +48,18 @@ def has_demo(data: Path) -> bool:
     return any((data / "journals").glob("demo-*.journal"))
 
 
+def is_connected(shell: Shell) -> bool:
+    """Before that, the demo is busy with its past, and may not respond to another start in time."""
+    return any("connection live" in log for log in logs(shell))
+
+
 def logs(shell: Shell) -> list[str]:
     return [path.read_text("utf-8") for path in shell.home.rglob("*.log")]
 
 
 def test_a_second_start_opens_its_cluster_in_the_first_instance(shell: Shell, data: Path) -> None:
     with running(shell, "--demo") as first:
-        wait_until(lambda: has_demo(data))
+        wait_until(lambda: is_connected(shell))
         second = shell.run("http://127.0.0.1:9")
         assert (second.returncode, second.stdout, second.stderr) == (0, "", PASSED_ON)
         wait_until(lambda: any("opening what another start asked for" in log for log in logs(shell)))
@@ -76,5 +81,5 @@ def test_a_stale_socket_of_a_killed_instance_is_replaced(shell: Shell, data: Pat
         wait_until(lambda: has_socket(data))
     assert has_socket(data)
     with running(shell, "--demo"):
-        wait_until(lambda: has_demo(data))
+        wait_until(lambda: is_connected(shell))
         assert shell.run().stderr == PASSED_ON

@@ -205,7 +205,7 @@ class DetailsText(QTextBrowser):
         theme, window = self._view.theme, self.window()
         style = page_style(theme, measures_for(window.width()).body, 28 if window.height() >= _ROOMY_PX else 18)
         # The document keeps each picture by its name, also if the theme changes.
-        body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.rgb()}/')
+        body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.name()[1:]}/')
         body = f"<style>{style}</style>{body}"
         is_same_page = subject == self._shown[1]
         if (body, subject) == self._shown or (is_same_page and self.textCursor().hasSelection()):

@@ -66,7 +66,7 @@ def window_actions(
     )
     yield Action(
         "events.errors",
-        "Show e&rrors",
+        "Show err&ors",
         partial(_show_errors, panels),
         MenuSection.EVENTS,
         tip="List the errors that servers sent, and the connections that failed",

@@ -201,7 +201,7 @@ def test_invalid_host_or_origin_is_rejected_with_a_suggestion(file: Path, key: s
         ({"HELIOS_GATEWAY_SERVER_PORT": "http"}, "HELIOS_GATEWAY_SERVER_PORT must be a whole number"),
         ({"HELIOS_GATEWAY_SERVER_PORT": "70000"}, "HELIOS_GATEWAY_SERVER_PORT must be a whole number from 0 to 65535"),
         ({"HELIOS_GATEWAY_SERVER_NODE": "x"}, "no node 'x': HELIOS_GATEWAY_SERVER_NODE must be one of"),
-        ({"HELIOS_GATEWAY_CLUSTER_NO_FAULTS": "perhaps"}, "HELIOS_GATEWAY_CLUSTER_NO_FAULTS must be true or false"),
+        ({"HELIOS_GATEWAY_CLUSTER_RANDOM_FAULTS": "x"}, "HELIOS_GATEWAY_CLUSTER_RANDOM_FAULTS must be true or false"),
     ],
 )
 def test_invalid_environment_variable_is_named(file: Path, environment: dict[str, str], says: str) -> None:

@@ -83,7 +83,7 @@ def opened(window):
 desktop.run = partial(desktop.run, opened=opened)
 sys.exit(main(arguments))
 """
-DEMO = "--demo"
+DEMO = ("--demo",)
 
 
 def measure(is_tiny: bool) -> list[Figure]:

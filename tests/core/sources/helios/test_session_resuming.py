@@ -272,8 +272,7 @@ async def test_resume_respects_disabled_topics(ours: Gateway) -> None:
         assert has(watcher, "custom_metrics")
     state, _ = folded(watcher)
     assert not state.observers["node1"].topics[Topic.CUSTOM_METRICS].requested
-    assert state.gaps[0].topic is Topic.CUSTOM_METRICS
-    assert state.gaps[0].until_ns is None
+    assert all(gap.topic is None for gap in state.gaps)  # what is turned off is not lost
 
 
 async def test_expired_token_without_login_needs_the_user(ours: Gateway, clock: Clock) -> None:
