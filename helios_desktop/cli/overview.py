@@ -45,8 +45,10 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
             content = health.headline, writes, health.tolerance, causes, rows
             if content != shown:
-                heading = [log_time_text(state.now_ns, None), *map(escaped_line, (health.headline, health.detail))]
-                output.write("\n".join([*heading, "", *rows]).rstrip() + "\n")
+                # Scripts take the first line of a paragraph for the headline.
+                heading = map(escaped_line, (health.headline, health.detail))
+                as_of = f"  as of {log_time_text(state.now_ns, None)}"
+                output.write("\n".join([*heading, as_of, "", *rows]).rstrip() + "\n")
             shown = content
 
         return listener

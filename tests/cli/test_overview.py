@@ -19,6 +19,7 @@ async def test_overview_has_headline_and_members_and_is_not_repeated() -> None:
     await asyncio.wait({showing})
     text = out.getvalue()
     assert "  node1  ★ leader, term 5\n" in text
+    assert not text[0].isdigit()  # the headline comes before the time
     assert "node2" in text
     assert text.count("node1  ★") == 1
 
