@@ -40,10 +40,6 @@ _MIN_INTERVAL_S: Final = 0.5
 _MAX_CHECKED_GAPS: Final = 64
 _METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
 """The Go gateway repeats its metrics in each status, and samples are taken at other times than these arrive."""
-_COUNTER_STEP_S: Final = STATUS_PERIOD_S / 2
-"""The shortest time between two samples of a counter."""
-_COUNTER_IDLE_S: Final = STATUS_PERIOD_S * 3 / 2
-"""A counter counts as unchanged only after this time, because the message with its next value can be a little late."""
 _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
 _STORED_DTYPE: Final = "<f8"
@@ -64,11 +60,6 @@ _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "counter": Topic.CUSTOM_METRICS,
 }
 """The subscription that each kind of series needs. While it is turned off, the series gets no samples."""
-_VALID_S: Final[Mapping[SeriesKind, float]] = {
-    "round_trip": ROUND_TRIP_VALID_S,
-    "counter": _MISSED_PERIODS * STATUS_PERIOD_S,
-}
-"""The pause between two samples that is never a gap."""
 
 
 class SeriesKey(Struct, frozen=True, order=True):
@@ -314,20 +305,13 @@ class SeriesStore:
             return
         if observer.is_catching_up:
             return  # the gateway repeats old values after a reconnect
-        self._add_reported(before.observers.get(observation.observer), observer, after, observation)
-
-    def _add_reported(
-        self, known: ObserverState | None, observer: ObserverState, after: ClusterState, observation: Observation
-    ) -> None:
-        """Add what `observer` has reported since it was `known`."""
+        known = before.observers.get(observation.observer)
         last_latency, last_status = (None, None) if known is None else (known.report.latency, known.report.status)
         latency, status = observer.report.latency, observer.report.status
         has_latency = latency is not None and latency is not last_latency
         has_status = status is not None and status is not last_status
         if known is not None and observer.report.measurements is not known.report.measurements:
             self._add_measured(after, observer, observation.received_ns)
-        if observer.report.metrics is not (None if known is None else known.report.metrics):
-            self._add_metrics(after, observer, observation.received_ns, is_tick=False)
         if not (has_latency or has_status):
             return
         is_leader = observer.node is not None and observer.node == after.health.leader
@@ -410,26 +394,22 @@ class SeriesStore:
                 observer.topics[Topic.STATUS].requested or observer.report.stopped
             )
             if is_current and observer.topics[Topic.CUSTOM_METRICS].requested:
-                self._add_metrics(state, observer, now_ns, is_tick=True)
+                self._add_metrics(state, observer, now_ns)
 
-    def _add_metrics(self, state: ClusterState, observer: ObserverState, now_ns: int, *, is_tick: bool) -> None:
-        """Sample gauges at ticks, and counters when they change: their rate needs the times of the messages."""
+    def _add_metrics(self, state: ClusterState, observer: ObserverState, now_ns: int) -> None:
         metrics = observer.report.metrics
         # What was reported before the node stopped, or before the topic was turned off, is not a present value.
         if metrics is None or observer.report.stopped or metrics.at_ns < _last_off_ns(state, Topic.CUSTOM_METRICS):
             return
-        # The demo gateway sends a metric only when it changes, so an old value is still the present one.
-        if not observer.capabilities.pushes_changes and now_ns - metrics.at_ns >= _METRICS_VALID_NS:
-            return
         count = sum(key.kind in ("gauge", "counter") for key in self._series)
         for name, metric in metrics.value.metrics.items():
             key = SeriesKey("counter" if metric.type == "counter" else "gauge", name, "value", observer.name)
-            series, is_due = self._series.get(key), is_tick or key.kind == "counter"
-            if series and key.kind == "counter":
-                is_new = not is_tick and metric.value != series.values[-1]
-                is_due = now_ns / NS - series.last_s >= (_COUNTER_STEP_S if is_new else _COUNTER_IDLE_S)
-            if is_due and (series is not None or count < MAX_METRICS):
-                count += series is None
+            if key not in self._series:
+                if count >= MAX_METRICS:
+                    continue
+                count += 1
+            # The demo gateway sends a metric only when it changes, so an old value is still the present one.
+            if observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS:
                 self._append(key, metric.value, state, observer, now_ns)
 
     def _append(
@@ -464,7 +444,8 @@ class SeriesStore:
                 for gap in state.gaps[-_MAX_CHECKED_GAPS:]
             )
         is_after_gap = is_after_gap or off_ns > series.last_s * NS
-        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=_VALID_S.get(key.kind, 0))
+        valid_s = ROUND_TRIP_VALID_S if key.kind == "round_trip" else 0
+        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
 
 
 def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None, str]]:
