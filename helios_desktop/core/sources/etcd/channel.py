@@ -112,7 +112,8 @@ class _Protocol(H2Protocol):
     def abort(self, failure: Failure | None = None) -> None:
         """End the connection at once. Closing it would wait for the server."""
         self.failure = self.failure or failure
-        if self._transport is not None:
+        # Python 3.11.2 fails to abort a TLS transport that was closed twice.
+        if self._transport is not None and not self._transport.is_closing():
             self._transport.abort()
 
 
