@@ -151,11 +151,13 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
     from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
 
     async with open_cluster(source) as cluster:
+        monitor = cluster.make_monitor(None)
+        await monitor.run_past()
         if not (is_interactive(sys.stdin, sys.stderr) and sys.stdout.isatty()) or os.environ.get("TERM") == "dumb":
-            return await show_overview(cluster.make_monitor(None), for_s, out=sys.stdout, err=sys.stderr)
+            return await show_overview(monitor, for_s, out=sys.stdout, err=sys.stderr)
         from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
 
-        return await show_terminal_view(cluster.make_monitor(None), sys.stderr, is_demo=source.cluster.is_demo)
+        return await show_terminal_view(monitor, sys.stderr, is_demo=source.cluster.is_demo)
 
 
 def _why_no_qt(error: ImportError) -> str:

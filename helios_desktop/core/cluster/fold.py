@@ -27,6 +27,7 @@ from helios_desktop.core.cluster.connection_stats import (
     gap_event,
     gaps_after,
 )
+from helios_desktop.core.cluster.counter_samples import sample_reported, sample_resting
 from helios_desktop.core.cluster.deduplicate import complete_pushes, fill_push, merge_duplicate, remember_events
 from helios_desktop.core.cluster.membership import after_peer_change
 from helios_desktop.core.cluster.report_limits import limit_reading
@@ -79,6 +80,7 @@ def fold(state: ClusterState, observation: Observation) -> Step:
     after = apply_reading(before, reading, observation)
     if other_cluster is not before.other_cluster:
         after = replace(after, other_cluster=other_cluster)
+    after = sample_reported(before, after, observation.received_ns)
 
     events: list[Event] = []
     missing = ""
@@ -270,7 +272,7 @@ def _fold_tick(state: ClusterState, observation: Observation) -> Step:
     suspended = inferred_events.monitor_suspended(state, observation)
     events = [event for event in (inferred_events.clock_changed(observation), suspended) if event is not None]
     for name, before in state.observers.items():
-        after = apply_tick(before, now_ns)
+        after = sample_resting(apply_tick(before, now_ns), now_ns)
         if after is before:
             continue
         changed[name] = after

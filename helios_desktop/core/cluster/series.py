@@ -14,6 +14,7 @@ import numpy as np
 import numpy.typing as npt
 from msgspec import Struct
 
+from helios_desktop.core.cluster.counter_samples import has_present_metrics, is_counter
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.cluster.subscriptions import health_without_status, off_spans
@@ -38,8 +39,6 @@ _MIN_TREND_SAMPLES: Final = 3
 _MISSED_PERIODS: Final = 3
 _MIN_INTERVAL_S: Final = 0.5
 _MAX_CHECKED_GAPS: Final = 64
-_METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
-"""The Go gateway repeats its metrics in each status, and samples are taken at other times than these arrive."""
 _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
 _STORED_DTYPE: Final = "<f8"
@@ -60,6 +59,11 @@ _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "counter": Topic.CUSTOM_METRICS,
 }
 """The subscription that each kind of series needs. While it is turned off, the series gets no samples."""
+_VALID_S: Final[Mapping[SeriesKind, float]] = {
+    "round_trip": ROUND_TRIP_VALID_S,
+    "counter": _MISSED_PERIODS * STATUS_PERIOD_S,
+}
+"""The pause between two samples that is never a gap."""
 
 
 class SeriesKey(Struct, frozen=True, order=True):
@@ -298,6 +302,7 @@ class SeriesStore:
             self._add_term(after, observation.received_ns)
         if after.nodes is not before.nodes:
             self._add_lags(before, after)
+        self._add_counters(before, after)
         observer = after.observers.get(observation.observer)
         if observer is None:
             if observation.kind is Kind.TICK:
@@ -390,27 +395,29 @@ class SeriesStore:
                 continue
             key = SeriesKey("messages", "", "value", observer.name)
             self._append(key, observer.rate_hz, state, observer, now_ns)
-            is_current = not observer.is_stale or not (
-                observer.topics[Topic.STATUS].requested or observer.report.stopped
-            )
-            if is_current and observer.topics[Topic.CUSTOM_METRICS].requested:
-                self._add_metrics(state, observer, now_ns)
+            metrics = observer.report.metrics
+            # What was reported before the topic was turned off is not a present value.
+            is_new = metrics is not None and metrics.at_ns >= _last_off_ns(state, Topic.CUSTOM_METRICS)
+            if metrics is not None and is_new and has_present_metrics(observer, now_ns):
+                gauges = {name: one.value for name, one in metrics.value.metrics.items() if not is_counter(one)}
+                self._add_metrics("gauge", gauges, state, observer)
 
-    def _add_metrics(self, state: ClusterState, observer: ObserverState, now_ns: int) -> None:
-        metrics = observer.report.metrics
-        # What was reported before the node stopped, or before the topic was turned off, is not a present value.
-        if metrics is None or observer.report.stopped or metrics.at_ns < _last_off_ns(state, Topic.CUSTOM_METRICS):
-            return
-        count = sum(key.kind in ("gauge", "counter") for key in self._series)
-        for name, metric in metrics.value.metrics.items():
-            key = SeriesKey("counter" if metric.type == "counter" else "gauge", name, "value", observer.name)
-            if key not in self._series:
-                if count >= MAX_METRICS:
-                    continue
-                count += 1
-            # The demo gateway sends a metric only when it changes, so an old value is still the present one.
-            if observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS:
-                self._append(key, metric.value, state, observer, now_ns)
+    def _add_counters(self, before: ClusterState, after: ClusterState) -> None:
+        for name, observer in after.observers.items():
+            known = before.observers[name].counter_samples if name in before.observers else {}
+            if observer.counter_samples is not known:
+                new = {key: one.value for key, one in observer.counter_samples.items() if one != known.get(key)}
+                self._add_metrics("counter", new, after, observer)
+
+    def _add_metrics(
+        self, kind: SeriesKind, values: Mapping[str, float], state: ClusterState, observer: ObserverState
+    ) -> None:
+        count = sum(key.kind in ("gauge", "counter") for key in self._series) if values else 0
+        for name, value in values.items():
+            key = SeriesKey(kind, name, "value", observer.name)
+            if key in self._series or count < MAX_METRICS:
+                count += key not in self._series
+                self._append(key, value, state, observer, state.now_ns)
 
     def _append(
         self,
@@ -444,8 +451,7 @@ class SeriesStore:
                 for gap in state.gaps[-_MAX_CHECKED_GAPS:]
             )
         is_after_gap = is_after_gap or off_ns > series.last_s * NS
-        valid_s = ROUND_TRIP_VALID_S if key.kind == "round_trip" else 0
-        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
+        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=_VALID_S.get(key.kind, 0))
 
 
 def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None, str]]:

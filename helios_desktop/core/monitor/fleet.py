@@ -46,6 +46,11 @@ class OpenCluster:
         return self.config if self.monitor is None else self.monitor.config
 
     @property
+    def is_running_past(self) -> bool:
+        """Whether this is the demo, and there is nothing to show until its past was simulated."""
+        return self.config.past is not None and not self.is_ready.is_set()
+
+    @property
     def names(self) -> ShortNames:
         """The short names of its members."""
         return short_names(() if self.monitor is None else self.monitor.state.members)
@@ -198,6 +203,7 @@ class Fleet:
                     task.add_done_callback(partial(self._on_stopped, opened))
                 self._opened[opened] = task
                 demo.set_result(opened)
+                self._notify()
                 await self._run(opened, set())
         except Exception as error:
             if demo.done():

@@ -19,7 +19,8 @@ too.
 import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable, Container, Coroutine, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Container, Coroutine, Iterator, Mapping, Sequence
+from itertools import islice
 from pathlib import Path
 from typing import Any, Final
 
@@ -80,6 +81,8 @@ _PHASES_NS: Final = 2 * NS
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 MAX_BATCH: Final = 64
 """Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
+_PAST_SLICE: Final = 24
+"""So many observations of the past take about as long as the window shows one picture."""
 CLOCK_JUMP_NS: Final = 2 * NS
 """A smaller correction of the clock needs no event and no new run of the recording."""
 _CLOCK_NOISE_NS: Final = NS // 10
@@ -177,11 +180,7 @@ class Monitor:
         # A tuple that is replaced, because a listener may be removed while all are called.
         self._listeners: tuple[Listener, ...] = ()
         self._jump_listeners: list[Callable[[], None]] = []
-        if config.past is not None:
-            # There are no listeners yet, so the past raises no alert.
-            for observation in config.past.observations:
-                self._apply(observation)
-        self._continued = set(self.state.observers)
+        self._continued: set[str] = set()
         """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
 
     def now_ns(self) -> int:
@@ -222,8 +221,21 @@ class Monitor:
         """Return the current state and series."""
         return checkpoint_of(self._projection, {})
 
+    async def run_past(self) -> None:
+        """Fold and record the past of the demo, in slices between which the event loop runs.
+
+        Listeners are not called, so the past raises no alert. `run` begins with this, unless it was done before.
+        """
+        for observations in () if self.config.past is None else _slices(self.config.past.observations):
+            applied = self._fold(observations)
+            if self._journal is not None:
+                self._journal.record(applied)
+            self._continued = set(self.state.observers)
+            await asyncio.sleep(0)
+
     async def run(self) -> None:
         """Watch the cluster until cancelled."""
+        await self.run_past()
         async with asyncio.TaskGroup() as group:
             self._group = group
             # After `continue_from`, times continue from those of another machine, whose clock may be ahead.
@@ -723,6 +735,11 @@ class Monitor:
 
 Relay = Callable[[Monitor], Coroutine[Any, Any, None]]
 """Passes on what another process observes to the monitor, until cancelled."""
+
+
+def _slices(observations: Iterator[Observation]) -> Iterator[list[Observation]]:
+    while part := list(islice(observations, _PAST_SLICE)):
+        yield part
 
 
 def _until_tick_s(now_ns: int) -> float:

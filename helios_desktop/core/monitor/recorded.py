@@ -83,8 +83,9 @@ async def watch(
         try:
             if await recorder.open() is not Opening.BUSY:
                 monitor = make_monitor(recorder=recorder)
-                on_monitor(monitor)
                 try:
+                    await monitor.run_past()
+                    on_monitor(monitor)
                     await monitor.run()
                 finally:
                     await monitor.close_recording()

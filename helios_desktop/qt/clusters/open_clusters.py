@@ -129,7 +129,7 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
     """Return the health of an open cluster, and its headline."""
     source = opened.monitor
     if source is None:
-        return Health.UNKNOWN, opened.message or "Connecting…"
+        return Health.UNKNOWN, opened.message or ("Starting…" if opened.is_running_past else "Connecting…")
     health = assess(source.state, source.now_ns())
     return health.level, opened.names.shorten(health.headline)
 

@@ -244,8 +244,9 @@ def _metric(key: str, kind: SeriesKind, name: str) -> GraphDefinition:
     lines = partial(_by_observer, kind, name)
     if kind == "gauge":
         return GraphDefinition(key, name, COUNTS, lines, metric_absence, topic=Topic.CUSTOM_METRICS)
-    explanation = "Counter: shown as its increase per second."
-    return GraphDefinition(key, name, RATES, lines, metric_absence, explanation, topic=Topic.CUSTOM_METRICS)
+    explanation = "Shown as its increase per second. Of a histogram, gateways send only the number of observations."
+    caption = "Increase of the count per second"
+    return GraphDefinition(key, name, RATES, lines, metric_absence, explanation, caption, topic=Topic.CUSTOM_METRICS)
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:

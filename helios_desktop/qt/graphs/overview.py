@@ -17,7 +17,7 @@ from helios_desktop.qt.graphs.samples import Array, growth, joined, part_of
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
 _RATE_S: Final = 20.0
-"""A rate is the mean of this period, because a counter that is reported late has the same value in two samples."""
+"""A rate is the mean of this period, so that it is steady enough to read."""
 
 
 class GraphOverview(NamedTuple):
@@ -72,7 +72,7 @@ def _is_histogram(name: str, data: VisibleData) -> bool:
     """Return whether a metric is a histogram, of which gateways only send the number of observations."""
     reports = (observer.report.metrics for observer in data.state.observers.values())
     metrics = (report.value.metrics.get(name) for report in reports if report is not None)
-    return any(metric is not None and metric.type == "histogram" for metric in metrics)
+    return any(metric is not None and metric.type in ("histogram", "summary") for metric in metrics)
 
 
 def _present(samples: Sampled, now_s: float, valid_s: float) -> float | None:

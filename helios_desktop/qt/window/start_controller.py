@@ -74,7 +74,11 @@ class StartController:
         self.page.show_saved_clusters(saved_clusters, problem, self._waiting)
 
     def refresh(self) -> None:
-        """Update the list if other clusters wait for the user to sign in."""
+        """Update the list if other clusters wait for the user to sign in, and say what the page waits for."""
+        is_demo_starting = any(opened.is_running_past for opened in self._host.opened)
+        if is_demo_starting != self.page.is_demo_starting:
+            self.page.is_demo_starting = is_demo_starting
+            self.page.update()
         if self._host.waiting != self._waiting:
             self._list_saved_clusters()
 

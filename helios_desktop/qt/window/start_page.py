@@ -76,6 +76,7 @@ class StartPage(QWidget):
         self._tasks = tasks
         self._journal_of = journal_of
         self._listed: tuple[object, ...] = ()
+        self.is_demo_starting = False
         self.settings = FlatButton("Settings", "settings")
         self.search = FlatButton("Search", "search", "Ctrl K")
         self.connect_all = FlatButton("Connect to all")
@@ -112,6 +113,8 @@ class StartPage(QWidget):
     @property
     def headline(self) -> tuple[str, str]:
         """The headline, and the sentence below it."""
+        if self.is_demo_starting:
+            return "Starting the demo…", "Simulating its first ten minutes."
         if self.saved_clusters:
             return "Saved clusters", "You are not connected. Each cluster shows its last known state."
         sentence = "See who is leader, what happened, and why. Start with the demo, or with your own cluster."

@@ -31,7 +31,7 @@ class SimulatedPast:
     def __init__(
         self, simulation: Simulation, *, now_ns: Callable[[], int], speed: float, on_present: Callable[[], None]
     ) -> None:
-        # Counters are sampled at the first tick of each period by the wall clock. That must hold for the past, too.
+        # Gauges are sampled at the first tick of each period by the wall clock. That must hold for the past, too.
         self.since_ns = (now_ns() // NS // _PERIOD_S * _PERIOD_S - PAST_S - _TICK_AT_S) * NS + NS // 2
         self.cluster = SimulatedCluster(simulation, now_ns=now_ns, speed=speed, since_ns=self.since_ns)
         self._simulation = simulation

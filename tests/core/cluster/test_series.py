@@ -334,7 +334,7 @@ def test_message_rate_has_a_series_per_connected_gateway() -> None:
     assert values(scene, SeriesKey("messages", "", "value", "node2")) == []
 
 
-def test_metrics_are_sampled_once_per_status_period() -> None:
+def test_gauges_are_sampled_once_per_status_period_and_counters_when_they_change_or_rest() -> None:
     scene = Scene()
     scene.live("node1")
     for count in (100, 150):
@@ -349,8 +349,21 @@ def test_metrics_are_sampled_once_per_status_period() -> None:
     requests = scene.series.get(SeriesKey("counter", "requests", "value", "node1"))
     assert requests is not None
     assert requests.values.tolist() == [100, 150, 150]
-    assert [at - START_S for at in requests.times_s] == [5, 10, 15]
+    assert [at - START_S for at in requests.times_s] == [1, 6, 14]
     assert values(scene, SeriesKey("gauge", "depth", "value", "node1")) == [7, 7, 7]
+
+
+def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick() -> None:
+    scene, passed_s = Scene(), 0
+    scene.live("node1")
+    for wait_s in (4, 6, 4, 6, 4, 6):
+        scene.wait(wait_s)
+        passed_s += wait_s
+        scene.status("node1")
+        scene.frame("node1", "custom_metrics", {"requests": {"type": "counter", "value": 20 * passed_s}})
+    requests = scene.series.get(SeriesKey("counter", "requests", "value", "node1"))
+    assert requests is not None
+    assert (requests.values / (requests.times_s - START_S)).tolist() == [20] * 6
 
 
 def test_number_of_metric_series_is_limited() -> None:
@@ -362,3 +375,17 @@ def test_number_of_metric_series_is_limited() -> None:
     scene.frame("node1", "custom_metrics", reported)
     scene.wait(1)
     assert sum(key.kind == "gauge" for key in scene.series.keys()) == MAX_METRICS  # noqa: SIM118 - no mapping
+
+
+def test_counter_has_no_peak_when_its_node_is_back() -> None:
+    scene = Scene()
+    scene.live("node1")
+    for wait_s, count in ((1, 0), (5, 100), (60, 1_300), (5, 1_400)):
+        scene.wait(wait_s - 1)
+        scene.status("node1")
+        scene.wait(1)
+        scene.frame("node1", "custom_metrics", {"seconds": {"type": "histogram", "value": count}})
+    observed = scene.series.get(SeriesKey("counter", "seconds", "value", "node1"))
+    assert observed is not None
+    assert observed.values.tolist()[-3:] == [100, 1_300, 1_400]
+    assert observed.breaks_s.tolist() == [observed.times_s[-2]]

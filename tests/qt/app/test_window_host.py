@@ -115,3 +115,17 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
     await until(lambda: window.view.is_past_incident)
     assert isinstance(window.shown, Replay)
     assert recent_recordings(settings) == ()
+
+
+async def test_window_says_that_it_waits_for_the_past_of_the_demo(
+    host: WindowHost, program: Program, until: Until
+) -> None:
+    program.demo_options = DemoOptions(nodes=1, seed=1, has_past=True)
+    window, starting = host.window, asyncio.ensure_future(host.start_demo())
+    window.show()
+    await until(lambda: window.start_page.headline[0] == "Starting the demo…")
+    assert window.shown is None
+    assert await starting is None
+    assert window.view.health.headline == "Healthy"
+    await host.close(program.fleet.opened[0])
+    await until(lambda: window.start_page.headline[0] == "Watch a Raft cluster")

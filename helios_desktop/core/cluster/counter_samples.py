@@ -1,0 +1,65 @@
+"""When the counters among the custom metrics are sampled for their graphs.
+
+A rate needs the times of the messages: samples at fixed times would have one value twice if a message is a little late,
+and the graph would drop to zero. The last samples are part of the state, so a replay takes the same ones.
+"""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import CounterSample, ObserverState
+from helios_desktop.core.model.messages import Metric
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.topics import Topic
+
+_METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
+"""The Go gateway repeats its metrics in each status, and samples are taken at other times than these arrive."""
+_STEP_NS: Final = STATUS_PERIOD_NS // 2
+"""The shortest time between two samples."""
+_IDLE_NS: Final = STATUS_PERIOD_NS * 3 // 2
+"""A counter counts as unchanged only after this time."""
+
+
+def is_counter(metric: Metric) -> bool:
+    """Return whether a metric only grows. The value of a histogram or a summary is its number of observations."""
+    return metric.type in ("counter", "histogram", "summary")
+
+
+def has_present_metrics(observer: ObserverState, now_ns: int) -> bool:
+    """Return whether the last metrics of an observer still say something about the present."""
+    metrics = observer.report.metrics
+    if metrics is None or observer.opened_ns is None or observer.report.stopped:
+        return False
+    is_silent = observer.is_stale and observer.topics[Topic.STATUS].requested
+    # The demo gateway sends a metric only when it changes, so an old value is still the present one.
+    is_valid = observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS
+    return is_valid and not is_silent and observer.topics[Topic.CUSTOM_METRICS].requested
+
+
+def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
+    """Return `after` with new samples, if it has reported metrics since `before` and some are due."""
+    return after if after.report.metrics is before.report.metrics else _sample(after, now_ns, is_reported=True)
+
+
+def sample_resting(observer: ObserverState, now_ns: int) -> ObserverState:
+    """Return the observer with new samples of the counters that have not changed; the same object if none is due."""
+    return _sample(observer, now_ns, is_reported=False)
+
+
+def _sample(observer: ObserverState, now_ns: int, *, is_reported: bool) -> ObserverState:
+    metrics, known = observer.report.metrics, observer.counter_samples
+    if metrics is None or observer.is_catching_up or not has_present_metrics(observer, now_ns):
+        # After a pause, the old value and the next one would make a peak that never was.
+        return replace(observer, counter_samples={}) if known else observer
+    samples: dict[str, CounterSample] = {}
+    for name, metric in metrics.value.metrics.items():
+        last = known.get(name)
+        if not is_counter(metric) or (last is None and not is_reported):
+            continue
+        if last is None or now_ns - last.at_ns >= (
+            _STEP_NS if is_reported and metric.value != last.value else _IDLE_NS
+        ):
+            last = CounterSample(now_ns, metric.value)
+        samples[name] = last
+    return observer if samples == known else replace(observer, counter_samples=samples)
