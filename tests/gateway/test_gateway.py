@@ -1,6 +1,7 @@
 """One port per node, the embedded gateway, and shutdown."""
 
 import asyncio
+import gc
 import os
 import signal
 import socket
@@ -50,6 +51,17 @@ async def test_each_running_node_has_a_port(serve: Serve, until: Until) -> None:
         await served.fault(fault="add")
         await until(lambda: "node4" in ports and ports["node4"].number > 0)
         await until(lambda: is_open(ports["node4"].url))
+
+
+@pytest.mark.parametrize("iterations", range(5))
+async def test_connection_that_arrives_while_the_port_closes_is_closed(serve: Serve, iterations: int) -> None:
+    async with serve() as served:
+        (port,) = served.gateway.ports.values()
+        with socket.create_connection((port.host, port.number)):
+            for _iteration in range(iterations):
+                await asyncio.sleep(0)
+            await port.close()
+    gc.collect()  # warns of a socket that was left open
 
 
 async def test_closed_port_closes_only_its_own_sockets(serve: Serve) -> None:

@@ -1,6 +1,7 @@
 """TCP and TLS connections: the listening ports, and the limits on new connections."""
 
 import asyncio
+import contextlib
 import errno
 import logging
 import math
@@ -373,7 +374,13 @@ class Port:
         accepting, self._accepting = self._accepting, None
         runner, self._runner = self._runner, None
         if server is not None:
-            server.close()
+            # asyncio would leak a connection that it has accepted, but not yet attached to the server (gh-109564).
+            with contextlib.suppress(NotImplementedError):
+                asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
+            try:
+                await asyncio.sleep(0)
+            finally:
+                server.close()
         if accepting is not None:
             accepting.cancel()
             await asyncio.wait({accepting})
