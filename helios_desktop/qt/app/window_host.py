@@ -112,6 +112,7 @@ class WindowHost:
             await replay.close()
         else:
             self.window.show_replay(replay, path)
+            self.window.incidents.show_worst()
         return sentence
 
     def show(self, opened: OpenCluster) -> None:

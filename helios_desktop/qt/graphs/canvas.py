@@ -18,6 +18,7 @@ from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,
     LAG,
@@ -360,7 +361,8 @@ class GraphCanvas(QWidget):
         view, now_ns = self.view, self.view.now_ns
         self._drawn_ns = now_ns
         width, focus = self._plot_px, self.focus
-        start_s, end_s = self.range.visible(now_ns, self._first_s(), width, is_replay=view.is_replay)
+        self.range.recorded = (source.first_ns / NS, source.last_ns / NS) if isinstance(source, Replay) else None
+        start_s, end_s = self.range.visible(now_ns, self._first_s(), width)
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
         periods = self._history.known(view, source, self.scale)
         keys: set[SeriesKey] = {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - no mapping

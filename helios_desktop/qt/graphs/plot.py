@@ -45,7 +45,8 @@ class Plot(pg.GraphicsView):
         for number, curve in enumerate(self._curves):
             if number < len(lines):
                 colour, points, style = lines[number]
-                curve.setPen(pg.mkPen(colour, style=style))
+                # The width of a cosmetic pen is in pixels of the device.
+                curve.setPen(pg.mkPen(colour, style=style, width=max(1, round(self.devicePixelRatioF()))))
                 curve.setData(points.x, points.y, connect=points.joins)
             else:
                 curve.clear()

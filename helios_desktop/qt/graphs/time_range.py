@@ -42,6 +42,7 @@ class VisibleRange(QObject):
 
     length_s: the length while it follows the present; `EVERYTHING` for all data
     selected: the selected range in seconds since the epoch, None while it follows
+    recorded: the whole range of a replay, None in the live view
     """
 
     changed = Signal()
@@ -52,6 +53,13 @@ class VisibleRange(QObject):
         length_s = settings.value(_SETTING, DEFAULT_LENGTH_S, int)
         self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
         self.selected: Span | None = None
+        self.recorded: Span | None = None
+
+    @property
+    def shown_length_s(self) -> int:
+        """`length_s`, or `EVERYTHING` in a replay that is not longer than that."""
+        is_short = self.recorded is not None and self.recorded[1] - self.recorded[0] <= self.length_s
+        return EVERYTHING if is_short else self.length_s
 
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds."""
@@ -71,27 +79,30 @@ class VisibleRange(QObject):
             self.selected = None
             self.changed.emit()
 
-    def visible(self, now_ns: int, first_s: float, columns: int, *, is_replay: bool = False) -> Span:
+    def visible(self, now_ns: int, first_s: float, columns: int) -> Span:
         """Return the range to show in a graph that is `columns` pixels wide, if the first data is from `first_s`.
 
         The range moves by whole pixels. A replay also shows what came next.
         """
         if self.selected is not None:
             return self.selected
-        end_s = now_ns / NS
-        known_s = max(1.0, end_s - min(first_s, end_s))
-        room_s = next((step for step in _STEPS_S if step >= known_s), math.ceil(known_s))
-        length_s = min(self.length_s or math.ceil(known_s), room_s)
+        end_s, length_s = now_ns / NS, self.shown_length_s
+        if self.recorded is None:
+            known_s = max(1.0, end_s - min(first_s, end_s))
+            room_s = next((step for step in _STEPS_S if step >= known_s), math.ceil(known_s))
+            length_s = min(length_s or math.ceil(known_s), room_s)
+        elif length_s == EVERYTHING:
+            return self.recorded[0], max(self.recorded[1], self.recorded[0] + _MIN_LENGTH_S)
+        else:
+            end_s = min(max(end_s + length_s * 0.4, self.recorded[0] + length_s), self.recorded[1])
         step_s = length_s / columns
         end_s = math.ceil(end_s / step_s) * step_s
-        if is_replay:
-            end_s += length_s * 0.4
         return end_s - length_s, end_s
 
     def text(self, times: TimeStyle) -> str:
         """Return the current range as text: `5 min`, or `03:12:00 – 03:14:30`."""
         if self.selected is None:
-            return length_text(self.length_s)
+            return length_text(self.shown_length_s)
         start, end = (time_text(round(at_s * NS), times) for at_s in self.selected)
         return f"{start} \N{EN DASH} {end}"
 
@@ -109,7 +120,7 @@ class VisibleRange(QObject):
             )
 
     def _is_following(self, length_s: int) -> bool:
-        return self.selected is None and self.length_s == length_s
+        return self.selected is None and self.shown_length_s == length_s
 
 
 def length_text(length_s: int) -> str:
@@ -157,7 +168,7 @@ class RangeMenu(QMenu):
 
     def _check(self) -> None:
         for action in self.actions():
-            is_current = self._range.selected is None and action.data() == self._range.length_s
+            is_current = self._range.selected is None and action.data() == self._range.shown_length_s
             action.setChecked(action.isCheckable() and is_current)
 
     def _open(self) -> None:

@@ -131,8 +131,8 @@ QScrollBar::handle:hover { background: ${text_tertiary}; }
 QScrollBar::add-line, QScrollBar::sub-line { width: 0; height: 0; }
 QScrollBar::add-page, QScrollBar::sub-page { background: transparent; }
 QDialogButtonBox, QMessageBox { dialogbuttonbox-buttons-have-icons: 0; }
-QProgressBar { background: ${field}; border: 1px solid ${field_line}; border-radius: 3px; text-align: center; }
-QProgressBar::chunk { background: ${text_tertiary}; border-radius: 3px; }
+QProgressBar { background: ${mark}; border: none; border-radius: 3px; min-height: 6px; max-height: 6px; }
+QProgressBar::chunk { background: ${accent}; border-radius: 3px; }
 QLabel[kind="heading"] { color: ${text}; font-weight: 600; }
 QLabel[kind="dim"] { color: ${text_secondary}; }
 QLabel[kind="faint"] { color: ${text_tertiary}; }

@@ -84,6 +84,9 @@ class IncidentModel(QAbstractItemModel):
 
     def show_source(self, source: ClusterSource | None) -> None:
         """Show the rows of another cluster, or of a replay of the same one."""
+        live = self._view.live
+        if live is not None and live.recording is not None and source is not None and source.history == live.history:
+            source = live  # what happens while its past is shown belongs in the list, too
         path = None if source is None else source.history
         self._is_waiting = self._file is not None and self._file.path == path and bool(self.entries)
         self.close()
@@ -154,7 +157,7 @@ class IncidentModel(QAbstractItemModel):
 
     @property
     def _reads_all(self) -> bool:
-        """Whether even the newest events are in the file: in a replay."""
+        """Whether even the newest events are in the file: in an opened recording."""
         return self._source is not None and self._source.history is not None and self._source.recording is None
 
     def _past_loaded(self, past: JournalHistory) -> None:
@@ -179,7 +182,7 @@ class IncidentModel(QAbstractItemModel):
 
     def _find_periods(self) -> None:
         listed, view = [*self._past.events, *self._listed], self._view
-        state, is_replay = view.state, self._reads_all
+        state, is_replay = view.state, view.is_replay
         if view.is_past_incident:
             # No time is shown, so only what the live cluster still has is said to last.
             live = None if opened_recording(view.source, view.live) else view.live

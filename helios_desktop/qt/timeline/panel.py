@@ -118,7 +118,7 @@ class TimelinePanel(QWidget):
         """Show what arrived."""
         if not self.isVisible():
             return
-        if not self._view.is_paused:
+        if not self._view.is_paused or self._view.is_past_incident:
             self.incidents.refresh()
         self.events.refresh()
         self._update_status()

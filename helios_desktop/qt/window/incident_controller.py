@@ -16,18 +16,19 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES, incident_rows
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import opened_recording
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.graphs.graph import IncidentFocus
 from helios_desktop.qt.history.replay_controller import ReplayController
+from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.panels import Panels
 
 _MAX_EVENTS: Final = 2_000
-"""So many events about incidents are searched for the end of one."""
+"""So many events about incidents are searched for the end of one, or for the worst."""
 
 
 class IncidentController:
@@ -68,6 +69,13 @@ class IncidentController:
             self._show_past(latest, None)
         else:
             self._finding = self._tasks.start(self._find_end(source.history, latest))
+
+    def show_worst(self) -> None:
+        """Show the most severe incident of the recording, beside the list of all, unless the user moves first."""
+        source = self._view.source
+        self._stop_finding()
+        if source is not None and source.history is not None:
+            self._finding = self._tasks.start(self._find_worst(source.history))
 
     def explain(self) -> None:
         """Open the panel. Unless a past incident is shown, it follows whatever the headline is about."""
@@ -117,9 +125,18 @@ class IncidentController:
             self._replays.visit(*story.range_ns)
 
     async def _find_end(self, path: Path, incident: Incident) -> None:
-        found = await in_thread(partial(_read_end, path, incident))
+        rows = await in_thread(partial(_read_rows, path, _since(incident)))
         self._finding = None
-        self._show_past(*found)
+        ends = ((row.incident, row.last_ns) for row in rows if row.incident.key == incident.key)
+        self._show_past(*next(ends, (incident, None)))
+
+    async def _find_worst(self, path: Path) -> None:
+        rows = await in_thread(partial(_read_rows, path, EventFilter(types=INCIDENT_TYPES), is_latest=True))
+        self._finding = None
+        if rows:
+            worst = max(rows, key=lambda row: (row.severity, row.at_ns))
+            self._panels.timeline.header.choose_tab(Tab.INCIDENTS)
+            self._show_past(worst.incident, worst.last_ns if worst.incident.until_ns is None else None)
 
     def _stop_finding(self) -> None:
         if self._finding is not None:
@@ -190,16 +207,17 @@ def _since(incident: Incident) -> EventFilter:
     return EventFilter(types=INCIDENT_TYPES, since_ns=incident.since_ns)
 
 
-def _read_end(path: Path, incident: Incident) -> tuple[Incident, int | None]:
-    """Return the last recorded version of an incident, and until when it lasted at least."""
+def _read_rows(path: Path, wanted: EventFilter, *, is_latest: bool = False) -> list[IncidentRow]:
+    """Return the incidents of the first or the latest recorded events that pass a filter."""
     try:
         with JournalReader(path) as reader:
-            numbers = Search(reader, _since(incident)).newer(0, _MAX_EVENTS).numbers.tolist()
+            search = Search(reader, wanted)
+            found = search.older(2**63 - 1, _MAX_EVENTS) if is_latest else search.newer(0, _MAX_EVENTS)
+            numbers = found.numbers.tolist()
             events = [event for number in numbers if (event := reader.event(number)) is not None]
             # A run that was killed has no end of its own, but each one has a last observation.
             lasts = (reader.observations(run.first_seq - 2, run.first_seq - 1) for run in reader.runs()[1:])
             ends_ns = [*(one.received_ns for last in lasts for _seq, one in last), reader.extent().last_ns]
     except FAILURES:
-        return incident, None  # the replay says why the file cannot be read
-    rows = incident_rows(events, [end_ns for end_ns in ends_ns if end_ns is not None])
-    return next(((row.incident, row.last_ns) for row in rows if row.incident.key == incident.key), (incident, None))
+        return []  # the replay says why the file cannot be read
+    return incident_rows(events, [end_ns for end_ns in ends_ns if end_ns is not None])

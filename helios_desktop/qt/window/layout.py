@@ -16,6 +16,8 @@ MINIMUM: Final = (640, 480)
 MIN_GRAPH: Final = 90
 MAX_GRAPH: Final = 150
 MIN_ROWS: Final = 3
+ROWS_WITH_ADDED_GRAPH: Final = 2
+"""A third graph gets one more row, so that it fits on a screen of 768 pixels, below a title bar."""
 WANTED_ROWS: Final = 8
 MORE_ROWS: Final = 10
 INCIDENT_ROWS: Final = 6
@@ -67,7 +69,7 @@ def share_height(
     has_history: bool = True,
     is_incident: bool = False,
 ) -> Heights:
-    """Share the height below the nodes and the lanes. Graphs are left out so that the timeline keeps three rows.
+    """Share the height below the nodes and the lanes. Graphs are left out so that the timeline keeps some rows.
 
     is_beside: the timeline is beside the graphs, and needs none of the height
     has_history: the history bar is shown
@@ -81,11 +83,7 @@ def share_height(
     header = measures.row + 6
     history = HISTORY if has_history and room >= AXIS + header + MIN_ROWS * measures.row + HISTORY + MIN_GRAPH else 0
     free = room - AXIS - header - (history or _BOTTOM)
-    while (
-        graphs
-        and free - graphs * (MIN_GRAPH + _GAP)
-        < (INCIDENT_ROWS if is_incident and graphs > 2 else MIN_ROWS) * measures.row
-    ):
+    while graphs and free - graphs * (MIN_GRAPH + _GAP) < _least_rows(graphs, is_incident=is_incident) * measures.row:
         graphs -= 1
     if not graphs:
         return Heights(0, 0, max(0, room - history), history)
@@ -94,6 +92,12 @@ def share_height(
     graph = min(graph, max(with_more_rows, _GOOD_GRAPH))
     graph = min(max(graph, MIN_GRAPH), MAX_GRAPH)
     return Heights(graphs, graph, room - history - AXIS - graphs * (graph + _GAP), history)
+
+
+def _least_rows(graphs: int, *, is_incident: bool) -> int:
+    if is_incident and graphs > 2:
+        return INCIDENT_ROWS
+    return ROWS_WITH_ADDED_GRAPH if graphs == 3 else MIN_ROWS
 
 
 def graph_list_width(width: int) -> int:

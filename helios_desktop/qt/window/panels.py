@@ -294,8 +294,8 @@ class Panels(QWidget):
         self.header.why_requested.connect(self.show_why)
         self.header.live.clicked.connect(self._show_connection)
         range_menu = RangeMenu(self.header.range, self.charts.range, self.graph_actions.ask_range)
-        self.charts.range.changed.connect(lambda: range_menu.show_range(view.times))
-        view.appearance_changed.connect(lambda: range_menu.show_range(view.times))
+        for changed in (self.charts.range.changed, self.charts.updated, view.appearance_changed):
+            changed.connect(lambda: range_menu.show_range(view.times))
         range_menu.show_range(view.times)
         self.charts.heights_changed.connect(self._share_height)
         self.charts.range_selected.connect(self._filter_time)

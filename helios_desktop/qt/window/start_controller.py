@@ -40,7 +40,6 @@ class StartController:
         list_saved_clusters: Callable[[], None],
     ) -> None:
         self._host = host
-        self._view = view
         self._settings = settings
         self._tasks = tasks
         self._say = say
@@ -101,11 +100,9 @@ class StartController:
             self._example = self._example or tempfile.TemporaryDirectory(prefix="helios-")
             # A file of its own each time, because an earlier one may be open or incomplete.
             path = Path(self._example.name, f"example-{time.time_ns()}.helios")
-            incident = await in_thread(partial(write_example, path))
+            await in_thread(partial(write_example, path))
         except FAILURES as error:
             self._say(f"Cannot open the example: {reason_of(error)}.")
             return
         if message := await self._host.open_recording(path):
             self._say(message)
-        else:
-            self._view.incident_requested.emit(incident)

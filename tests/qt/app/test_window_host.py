@@ -13,6 +13,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
@@ -24,6 +25,7 @@ from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.timeline.header import Tab
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.recordings import Until
 
@@ -129,3 +131,19 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     assert window.view.health.headline == "Healthy"
     await host.close(program.fleet.opened[0])
     await until(lambda: window.start_page.headline[0] == "Watch a Raft cluster")
+
+
+async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_names(
+    host: WindowHost, tmp_path: Path, until: Until
+) -> None:
+    window, incident = host.window, write_example(tmp_path / "slow.helios")
+    window.show()
+    await host.show_recording(tmp_path / "slow.helios")
+    await until(lambda: window.view.is_past_incident)
+    assert window.view.incident == incident
+    assert window.panels.timeline.header.tab is Tab.INCIDENTS
+    window.incidents.leave_past()
+    replay, scale = window.shown, window.panels.charts.scale
+    assert isinstance(replay, Replay)
+    assert window.panels.header.range.text() == "Everything"
+    assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)

@@ -202,3 +202,15 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
     window.show_monitor(live.monitor)
     assert (window.view.story, window.panels.side.isVisible(), window.panels.charts.focus) == (None, False, None)
     await before.close_recording()
+
+
+async def test_new_incident_is_listed_while_a_past_one_is_shown(
+    window: MainWindow, past: SimulatedStory, until: Until
+) -> None:
+    incidents = window.panels.timeline.incidents
+    await until(lambda: incidents.total == 1)
+    await past.fault(Stop(past.leader))
+    await past.run(20)
+    await until(lambda: incidents.total == 2)
+    assert [entry.is_lasting for entry in incidents.entries if entry.incident] == [True, False]
+    assert window.view.is_past_incident

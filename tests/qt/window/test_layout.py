@@ -8,7 +8,7 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.window.layout import MAX_GRAPH, MIN_GRAPH, MIN_ROWS, share_height
+from helios_desktop.qt.window.layout import MAX_GRAPH, MIN_GRAPH, MIN_ROWS, ROWS_WITH_ADDED_GRAPH, share_height
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story
@@ -23,7 +23,7 @@ def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, 
     assert 0 <= heights.graphs <= graphs
     if heights.graphs:
         assert MIN_GRAPH <= heights.graph <= MAX_GRAPH
-        assert heights.timeline >= MIN_ROWS * measures.row
+        assert heights.timeline >= (ROWS_WITH_ADDED_GRAPH if heights.graphs == 3 else MIN_ROWS) * measures.row
     assert heights.timeline >= 0
 
 
