@@ -1,4 +1,4 @@
-"""When the counters among the custom metrics are sampled for their graphs.
+"""When the commit index and the counters among the custom metrics are sampled for their graphs.
 
 A rate needs the times of the messages: samples at fixed times would have one value twice if a message is a little late,
 and the graph would drop to zero. The last samples are part of the state, so a replay takes the same ones.
@@ -21,6 +21,15 @@ _IDLE_NS: Final = STATUS_PERIOD_NS * 3 // 2
 """A counter counts as unchanged only after this time."""
 
 
+_TOGETHER_NS: Final = STATUS_PERIOD_NS // 10
+"""Statuses that were delayed arrive closer together than this, and say nothing about the rate at present."""
+
+
+def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
+    """Return whether two statuses are far enough apart for a rate. Entries are committed in bursts."""
+    return passed_ns >= observer.capabilities.status_period_ns // 2
+
+
 def is_counter(metric: Metric) -> bool:
     """Return whether a metric only grows. The value of a histogram or a summary is its number of observations."""
     return metric.type in ("counter", "histogram", "summary")
@@ -38,13 +47,28 @@ def has_present_metrics(observer: ObserverState, now_ns: int) -> bool:
 
 
 def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
-    """Return `after` with new samples, if it has reported metrics since `before` and some are due."""
+    """Return `after` with new samples, if it has reported a status or metrics since `before` and some are due."""
+    if after.report.status is not before.report.status:
+        after = _sample_commits(before, after, now_ns)
     return after if after.report.metrics is before.report.metrics else _sample(after, now_ns, is_reported=True)
 
 
 def sample_resting(observer: ObserverState, now_ns: int) -> ObserverState:
     """Return the observer with new samples of the counters that have not changed; the same object if none is due."""
     return _sample(observer, now_ns, is_reported=False)
+
+
+def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
+    previous, status, last = before.report.status, after.report.status, after.commit_sample
+    index = None if status is None else status.value.commit_index
+    if index is None:
+        return replace(after, commit_sample=None)
+    is_steady = (
+        previous is not None and previous.observation.epoch == after.epoch and now_ns - previous.at_ns >= _TOGETHER_NS
+    )
+    if is_steady and last is not None and index >= last.value and not is_rate_interval(after, now_ns - last.at_ns):
+        return after
+    return replace(after, commit_sample=CounterSample(now_ns, index))
 
 
 def _sample(observer: ObserverState, now_ns: int, *, is_reported: bool) -> ObserverState:

@@ -14,7 +14,7 @@ import numpy as np
 import numpy.typing as npt
 from msgspec import Struct
 
-from helios_desktop.core.cluster.counter_samples import has_present_metrics, is_counter
+from helios_desktop.core.cluster.counter_samples import has_present_metrics, is_counter, is_rate_interval
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.cluster.subscriptions import health_without_status, off_spans
@@ -37,7 +37,6 @@ ROUND_TRIP_VALID_S: Final = 45.0
 """etcd publishes the round trip to a peer only every 30 s."""
 _MIN_TREND_SAMPLES: Final = 3
 _MISSED_PERIODS: Final = 3
-_MIN_INTERVAL_S: Final = 0.5
 _MAX_CHECKED_GAPS: Final = 64
 _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
@@ -367,18 +366,15 @@ class SeriesStore:
     def _add_commit_rate(
         self, state: ClusterState, before: ObserverState, after: ObserverState, key_observer: str
     ) -> None:
-        first, last = before.report.status, after.report.status
-        if first is None or last is None or first.observation.epoch != after.epoch:
+        previous, first, last = before.report.status, before.commit_sample, after.commit_sample
+        if previous is None or previous.observation.epoch != after.epoch or first is None or last is None:
             return
-        old, new = first.value.commit_index, last.value.commit_index
-        passed_s = (last.at_ns - first.at_ns) / NS
+        passed_ns = last.at_ns - first.at_ns
+        is_valid = is_rate_interval(after, passed_ns) and passed_ns <= _MISSED_PERIODS * STATUS_PERIOD_NS
         # The index falls if the node restarted.
-        if old is None or new is None or new < old:
-            return
-        # Status messages that were delayed arrive together, and say nothing about the rate at present.
-        if _MIN_INTERVAL_S <= passed_s <= _MISSED_PERIODS * STATUS_PERIOD_S:
+        if is_valid and last.value >= first.value:
             key = SeriesKey("commit_rate", "", "value", key_observer)
-            self._append(key, (new - old) / passed_s, state, after, last.at_ns)
+            self._append(key, (last.value - first.value) * NS / passed_ns, state, after, last.at_ns)
 
     def _add_term(self, state: ClusterState, now_ns: int) -> None:
         if state.term is not None:

@@ -59,7 +59,7 @@ class RateSample(Struct, frozen=True, gc=False):
 
 
 class CounterSample(Struct, frozen=True, gc=False):
-    """The value of a custom metric that only grows, at `at_ns`."""
+    """The value of a counter, at `at_ns`."""
 
     at_ns: int
     value: int | float
@@ -108,6 +108,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     messages, malformed, lost: counts since the session began; `lost` counts the gaps, each at least one message
     is_catching_up:  the server is sending what happened while there was no connection
     rate_samples:    the message counts at the last ticks, oldest first
+    commit_sample:   the commit index from which the next rate of commits is computed
     counter_samples: the last sample of each counter among its custom metrics, by name
     login_path:      where the last login worked, "" before the first
     is_simulated:    the server reports that its cluster is simulated
@@ -142,6 +143,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     is_catching_up: bool = False
     topics: Mapping[Topic, TopicState] = MappingProxyType({topic: TopicState() for topic in Topic})
     rate_samples: tuple[RateSample, ...] = ()
+    commit_sample: CounterSample | None = None
     counter_samples: Mapping[str, CounterSample] = MappingProxyType({})
     report: MemberReport = MemberReport()
     counters: MessageCounters = MessageCounters()

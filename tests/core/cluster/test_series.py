@@ -389,3 +389,11 @@ def test_counter_has_no_peak_when_its_node_is_back() -> None:
     assert observed is not None
     assert observed.values.tolist()[-3:] == [100, 1_300, 1_400]
     assert observed.breaks_s.tolist() == [observed.times_s[-2]]
+
+
+def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:
+    scene = three_live()
+    for wait_s, commit in ((5, 200), (1, 200), (4, 300), (1, 300), (1, 300), (1, 300)):
+        scene.wait(wait_s)
+        scene.beat(commit=commit)
+    assert values(scene, RATE) == [20, 20, 0]
