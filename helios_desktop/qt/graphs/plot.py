@@ -8,7 +8,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QColor
 from PySide6.QtWidgets import QFrame, QWidget
 
-from helios_desktop.qt.graphs.samples import Polyline
+from helios_desktop.qt.graphs.samples import Polyline, widened
 
 
 class ColouredLine(NamedTuple):
@@ -45,8 +45,8 @@ class Plot(pg.GraphicsView):
         for number, curve in enumerate(self._curves):
             if number < len(lines):
                 colour, points, style = lines[number]
-                # The width of a cosmetic pen is in pixels of the device.
-                curve.setPen(pg.mkPen(colour, style=style, width=max(1, round(self.devicePixelRatioF()))))
+                points = widened(points, self.devicePixelRatioF())
+                curve.setPen(pg.mkPen(colour, style=style))
                 curve.setData(points.x, points.y, connect=points.joins)
             else:
                 curve.clear()

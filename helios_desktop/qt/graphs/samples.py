@@ -104,6 +104,17 @@ def stepped(line: Polyline) -> Polyline:
     return Polyline(x, y, joins)
 
 
+def widened(line: Polyline, pixel_ratio: float) -> Polyline:
+    """Return copies of a line side by side, which are one pixel wide together if each has one pixel of the device.
+
+    Qt takes up to a hundred times as long for a wider pen.
+    """
+    steps = [step / pixel_ratio for step in range(1, round(pixel_ratio))]
+    right, down = np.array([(0, 0), *((step, 0) for step in steps), *((0, step) for step in steps)]).T
+    joins = np.tile(line.joins, len(right))
+    return Polyline(np.add.outer(right, line.x).ravel(), np.add.outer(down, line.y).ravel(), joins)
+
+
 def split_at(line: Polyline, level: float) -> tuple[Polyline, Polyline]:
     """Return the parts of a line whose `y` is at most `level`, and the other parts. They meet where it crosses."""
     x, y, joins = line

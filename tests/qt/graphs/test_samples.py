@@ -17,6 +17,7 @@ from helios_desktop.qt.graphs.actions import table_of
 from helios_desktop.qt.graphs.history import start_of
 from helios_desktop.qt.graphs.samples import (
     EMPTY,
+    Polyline,
     downsampled,
     growth,
     joined,
@@ -26,6 +27,7 @@ from helios_desktop.qt.graphs.samples import (
     stepped,
     times_without_data,
     value_at,
+    widened,
 )
 from helios_desktop.qt.graphs.time_axis import axis_range, tick_text, time_ticks
 
@@ -216,3 +218,10 @@ def test_peak_of_a_counter_survives_downsampling() -> None:
     rates = growth(few)
     assert (rates.values.min(), rates.values.max(), len(rates.breaks_s)) == (1, 901, 2)
     assert few.values[-1] == values[-1]
+
+
+def test_line_is_two_pixels_of_the_device_wide_at_double_scale() -> None:
+    line = Polyline(np.array([0.0, 9.0]), np.array([4.0, 4.0]), np.array([True, False]))
+    assert widened(line, 1).y.tolist() == [4, 4]
+    double = widened(line, 2)
+    assert (set(double.y.tolist()), double.joins.tolist()) == ({4, 4.5}, [True, False] * 3)
