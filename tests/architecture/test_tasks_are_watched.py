@@ -42,13 +42,15 @@ def unwatched(source: str) -> list[str]:
 
 
 def _task_groups(tree: ast.AST) -> set[str]:
-    """Return the names of the variables and attributes that are task groups."""
+    """Return the names of the variables, parameters and attributes that are task groups."""
     names = set()
     for node in ast.walk(tree):
         match node:
             case ast.withitem(kind, ast.expr() as target) | ast.AnnAssign(target, kind):
                 if "TaskGroup" in ast.unparse(kind):
                     names.add(ast.unparse(target).rpartition(".")[2])
+            case ast.arg(name, ast.expr() as kind) if "TaskGroup" in ast.unparse(kind):
+                names.add(name)
     return names
 
 

@@ -2,7 +2,7 @@
 
 The path of an observation:
 
-1. A `SourceSession` per server observes messages, REST responses and changes of its connection.
+1. A `SourceSession` per server (`MemberSessions`) observes messages, REST responses and changes of its connection.
 2. `Monitor` collects what arrives in one turn of the event loop.
 3. `ClusterProjection` folds it into the state, the event log and the series.
 4. `LiveRecorder` records it.
@@ -19,7 +19,7 @@ too.
 import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable, Container, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Container, Coroutine, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final
@@ -30,7 +30,7 @@ from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError
@@ -39,7 +39,6 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event import RecordedObservation
-from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import (
     RECEIVING,
     Cause,
@@ -52,28 +51,18 @@ from helios_desktop.core.model.observation import (
     connection_observation,
     tick,
 )
-from helios_desktop.core.model.report import safe_name
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.allowance import (
-    MAX_FOUND_SESSIONS,
-    NEW_SESSIONS_PER_MINUTE,
-    TRIES_PER_MINUTE,
-    Allowance,
-    journal_bytes,
-)
 from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.data_comparison import ComparisonResult, compare_data
 from helios_desktop.core.monitor.known_members import KnownMembers
-from helios_desktop.core.monitor.polling import messages_to_poll
-from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint, read_relayed
+from helios_desktop.core.monitor.member_sessions import MemberSessions
+from helios_desktop.core.monitor.relay import NamedCheckpoint, read_relayed
 from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import RefusedPasswords
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import ComparingSession, Download, Identity, SessionOptions, SourceSession
-from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
+from helios_desktop.core.sources.source import ComparingSession, Download
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""
@@ -144,26 +133,21 @@ class Monitor:
             else blank_projection(recorder.started_ns, recorder.first_event)
         )
         self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
-        self._rng = rng
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS)
-        self._refused = RefusedPasswords() if refused is None else refused
         self._relay = relay
-        self._sessions: dict[str, SourceSession] = {}
-        self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
-        """By session: the first exception that one of its observations raises, or None if it has sent too much."""
-        self._allowances: dict[str, Allowance] = {}
-        """By session: how many bytes it can add to the journal."""
-        self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
-        self._has_too_many_members = False
-        self._tries = Allowance(TRIES_PER_MINUTE)
-        self._discovered: dict[str, str] = {}
-        """The members that a source has discovered, by session. An address may have belonged to another member."""
         finds_members = any(SOURCES[address.source].finds_members for address in config.addresses)
         self._known = KnownMembers(config, folder) if folder is not None and finds_members else None
-        self._may_recall = relay is None
-        self._recalled: dict[str, Identity] = {}
-        """The sessions with members that were found before this start, until a member list confirms them."""
+        self._sessions = MemberSessions(
+            self,
+            steady_ns=now_ns,
+            rng=rng,
+            phase_ns=self._phase_ns,
+            refused=RefusedPasswords() if refused is None else refused,
+            on_observation=self._on_observation,
+            on_relayed=self._on_relayed,
+            may_recall=relay is None,
+        )
         self._group: asyncio.TaskGroup | None = None
         self._is_relayed = False
         """Whether a gateway passes on its observations, ticks included."""
@@ -245,12 +229,8 @@ class Monitor:
                     group.create_task(self._known.keep_saved(), name="known members")
                 if self._relay is not None:
                     group.create_task(self._relay(self), name="relay")
-                elif self.config.follows_members:
-                    for member in self.config.first_members:
-                        self._start_session(group, member, self.config.address, member)
                 else:
-                    for address in self.config.addresses:
-                        self._start_session(group, address.name, address, None)
+                    self._sessions.start(group)
                 while True:
                     await asyncio.sleep(_until_tick_s(self._steady_ns() - self._phase_ns))
                     if self._is_relayed and not self._is_cut_off:
@@ -258,10 +238,11 @@ class Monitor:
                     if not self._is_relayed:
                         self._check_clock()
                     self._on_observation(tick(self._steady_ns()))
-                    self._update_polling()
+                    self._sessions.poll(self.now_ns())
             finally:
                 # A task group that ends accepts no more tasks, but frames may still arrive.
                 self._group = None
+                self._sessions.start_no_more()
 
     def listen(self, listener: Listener) -> Callable[[], None]:
         """Call `listener` for each observation. Return a function that stops this."""
@@ -292,25 +273,18 @@ class Monitor:
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe to exactly these topics at every gateway, now and after each reconnect."""
         self.topics = topics
-        for session in self._sessions.values():
+        for session in self._sessions.by_name.values():
             session.subscribe(topics)
 
     def reconnect_now(self, observers: Container[str] | None = None) -> None:
         """Connect now: skip a backoff, and retry what was rejected. None means all observers."""
-        for name, session in self._sessions.items():
+        for name, session in self._sessions.by_name.items():
             if observers is None or self._is_relayed or name in observers:
                 session.reconnect_now()
 
-    def _reconnect_to(self, node: str) -> None:
-        """Connect to the gateways of a node now, because another node reports that it is back."""
-        for name, session in self._sessions.items():
-            observer = self.state.observers.get(name)
-            if observer is not None and observer.node == node and observer.phase is Phase.BACKOFF:
-                session.skip_backoff()
-
     def disconnect(self) -> None:
         """Disconnect from all gateways, and stay offline until `reconnect_now`."""
-        for session in self._sessions.values():
+        for session in self._sessions.by_name.values():
             session.disconnect()
 
     @property
@@ -326,162 +300,10 @@ class Monitor:
         sessions = {
             node: session
             for node, observer in sorted(observers_by_node(self.state.observers.values()).items())
-            if node in self.state.members and isinstance(session := self._sessions.get(observer.name), ComparingSession)
+            if node in self.state.members
+            and isinstance(session := self._sessions.by_name.get(observer.name), ComparingSession)
         }
         return await compare_data(sessions, lambda: self.state)
-
-    def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
-        """Run a session. If it raises an exception or sends too much, a new one replaces it after a pause."""
-        session = self._sessions[name] = self._open_session(name, address, node)
-
-        async def run() -> None:
-            while self._sessions.get(name) is session:  # otherwise its member was removed
-                allowance, end = self._allowances[name], self._session_ends[name]
-                await run_until_first_end(session.run(), _raise_result(end))
-                if end.cancelled() or not end.done():
-                    return
-                _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, allowance.pause_s)
-                detail = f"{size_text(allowance.per_minute)} per minute"
-                retry_at_ns = self._steady_ns() + round(allowance.pause_s * NS)
-                replace_session(ConnectionChange(Phase.BACKOFF, Cause.TOO_MUCH_DATA, detail, 1, retry_at_ns))
-                await asyncio.sleep(allowance.pause_s)
-
-        def on_failure(error: Exception, pause_s: float) -> None:
-            replace_session(internal_error(error, self._steady_ns(), pause_s))
-
-        def replace_session(change: ConnectionChange) -> None:
-            nonlocal session
-            if self._sessions.get(name) is not session:
-                return
-            # Replaced before the pause, so that the new one gets what the user asks for meanwhile.
-            session = self._sessions[name] = self._open_session(name, address, node)
-            before, now_ns = self.state.observers.get(name) or ObserverState(name), self._steady_ns()
-            change = replace(change, source=address.source)
-            self._on_observation(connection_observation(name, before.epoch, now_ns, change))
-
-        group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
-
-    def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
-        self._session_ends[name] = asyncio.get_running_loop().create_future()
-        self._allowances[name] = Allowance(SOURCES[address.source].max_bytes_per_minute)
-        before = self.state.observers.get(name)
-        options = SessionOptions(
-            name,
-            on_observation=self._on_observation,
-            now_ns=self._steady_ns,
-            rng=self._rng,
-            phase_ns=self._phase_ns,
-            node=node,
-            topics=self.topics,
-            epoch=0 if before is None else before.epoch,
-            refused=self._refused,
-            on_members=self._watch_members,
-            earlier=self._recalled.get(name),
-            may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),
-            relay_protocol=PROTOCOL if len(self.config.addresses) == 1 and node is None else "",
-            on_relayed=self._on_relayed,
-        )
-        return SOURCES[address.source].open_session(self.config.endpoint(address), options)
-
-    def _stop_session(self, name: str) -> None:
-        self._sessions.pop(name).stop()
-        for by_session in (self._discovered, self._session_ends, self._allowances):
-            by_session.pop(name, None)
-
-    def _may_start_session(self, name: str) -> bool:
-        """Count a session that a member list asks for. One that is refused is asked for again later."""
-        if len(self._sessions) >= len(self.config.addresses) + MAX_FOUND_SESSIONS:
-            if not self._has_too_many_members:
-                _log.warning("only %d members are connected to without being named", MAX_FOUND_SESSIONS)
-            self._has_too_many_members = True
-            return False
-        return safe_name(name) == name and self._spend_one(self._new_sessions, "new members")
-
-    def _spend_one(self, allowance: Allowance, what: str) -> bool:
-        is_first_refusal = not allowance.is_exceeded
-        is_allowed = allowance.spend(1, self._steady_ns())
-        if not is_allowed and is_first_refusal:
-            _log.warning("more than %d %s in one minute; the others must wait", allowance.per_minute, what)
-        return is_allowed
-
-    @property
-    def _follows_members(self) -> bool:
-        """Whether one address serves all members with `?node=`, as a gateway does that simulates its cluster."""
-        is_one_gateway = len(self.config.addresses) == 1 and not self._is_relayed
-        return self.config.follows_members or (is_one_gateway and self.state.is_simulated)
-
-    def _update_sessions(self) -> None:
-        """Start a session for each new member of the cluster, and stop those of removed members."""
-        members = self.state.nodes.keys()
-        if not members or self._group is None:
-            return
-        # A session without `?node=` stays, and observes the gateway's default node.
-        named = {address.name for address in self.config.addresses}
-        observed = {observer.node for name, observer in self.state.observers.items() if name in named}
-        for member in sorted(members - self._sessions.keys() - observed):
-            if self._may_start_session(member):
-                self._start_session(self._group, member, self.config.address, member)
-        for removed in self._sessions.keys() - members - named:
-            self._stop_session(removed)
-
-    def _watch_members(self, members: Mapping[str, Address]) -> None:
-        """Open a session for each new member that a source has found, and stop those of removed members."""
-        if self._group is None:
-            return
-        self._end_recall()
-        observers = self.state.observers
-        nodes = {
-            name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self._sessions
-        }
-        for name, node in nodes.items():
-            if node and (node not in self.state.members or self._has_moved(name, members.get(node))):
-                self._stop_session(name)
-        watched = {node for name, node in nodes.items() if name in self._sessions}
-        for node in sorted((members.keys() & self.state.members.keys()) - watched):
-            address = members[node]
-            if address.name not in self._sessions and self._may_start_session(address.name):
-                self._discovered[address.name] = node
-                self._start_session(self._group, address.name, address, node)
-
-    def _has_moved(self, name: str, address: Address | None) -> bool:
-        """Return whether a discovered address does not lead to its member, and a list has one that was never tried."""
-        observer = self.state.observers.get(name)
-        if address is None or observer is None or name not in self._discovered or address.name in self.state.observers:
-            return False
-        return observer.is_down or observer.node not in {None, self._discovered[name]}
-
-    def _recall_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
-        """Update the known members, and open sessions with those from before this start if all addresses have failed.
-
-        An address that responds decides which cluster this is, since it can be another one by now.
-        """
-        if any(observation.kind is Kind.TICK for observation in observations):
-            known.update(self.state)
-        observers = (self.state.observers.get(address.name) for address in self.config.addresses)
-        if self._may_recall and self._group is not None and all(one is not None and one.is_down for one in observers):
-            self._may_recall = False
-            for address, identity in known.addresses().items():
-                if address.name not in self._sessions:
-                    self._recalled[address.name] = identity
-                    self._start_session(self._group, address.name, address, None)
-
-    def _end_recall(self) -> None:
-        """Stop the sessions with earlier addresses that have failed. The present member list has the right ones."""
-        self._may_recall = False
-        for name in tuple(self._recalled):
-            observer = self.state.observers.get(name)
-            has_failed = observer is not None and observer.phase in {Phase.BACKOFF, Phase.REJECTED}
-            if has_failed or (observer is not None and not observer.is_stale):
-                del self._recalled[name]
-            if has_failed and name in self._sessions:
-                self._stop_session(name)
-
-    def _update_polling(self) -> None:
-        now_ns = self.now_ns()
-        for name, session in self._sessions.items():
-            observer = self.state.observers.get(name)
-            if observer is not None:
-                session.poll(messages_to_poll(self.state, observer, now_ns))
 
     # Observations
 
@@ -509,13 +331,6 @@ class Monitor:
         except Exception as error:  # noqa: BLE001 - `run` raises it
             self._fail(error)
 
-    def _fail_session(self, observation: Observation, error: Exception) -> bool:
-        """Restart the session whose observation has raised an exception. Return False if it is not from one."""
-        end = None if self._is_relayed else self._session_ends.get(observation.observer)
-        if end is not None and not end.done():
-            end.set_result(error)
-        return end is not None
-
     def _fail(self, error: Exception) -> None:
         """Let `run` raise an error that is not one of a single session: observations were lost."""
         if self._group is None:
@@ -529,19 +344,9 @@ class Monitor:
             try:
                 applied.append(self._projection.apply(observation))
             except Exception as error:
-                if not self._fail_session(observation, error):
+                if not self._sessions.fail(observation, error):
                     raise
         return applied
-
-    def _spend(self, applied: Sequence[RecordedObservation]) -> None:
-        """Count what was added to the journal, and end each session that has exceeded its allowance."""
-        now_ns = self._steady_ns()
-        relay = next(iter(self._sessions), None) if self._is_relayed else None
-        for observer, size in journal_bytes(applied).items():
-            name = relay or observer
-            is_exceeded = name in self._allowances and not self._allowances[name].spend(size, now_ns)
-            if is_exceeded and not self._session_ends[name].done():
-                self._session_ends[name].set_result(None)
 
     def _apply(self, *further: Observation) -> None:
         """Apply the observations that are pending, and then `further` ones."""
@@ -551,7 +356,7 @@ class Monitor:
         projection = self._projection
         nodes = projection.state.nodes
         applied = self._fold(observations)
-        self._spend(applied)
+        self._sessions.spend(applied)
         try:
             if self._journal is not None and self.is_recording and not self._is_cut_off:
                 self._journal.record(applied)
@@ -563,11 +368,11 @@ class Monitor:
         for recorded in applied:
             for event in recorded.events:
                 if event.type == "node_reachable":
-                    self._reconnect_to(event.node)
-        if nodes is not projection.state.nodes and self._follows_members:
-            self._update_sessions()
+                    self._sessions.reconnect_to(event.node)
+        if nodes is not projection.state.nodes:
+            self._sessions.follow_members()
         if self._known is not None:
-            self._recall_members(self._known, observations)
+            self._sessions.recall_members(self._known, observations)
 
     # A gateway that passes on its observations
 
@@ -576,8 +381,8 @@ class Monitor:
         if isinstance(message, NamedCheckpoint):
             self.config = message.applied_to(self.config)
             # If a simulation was served at this address before, its members are gone.
-            for member in self._sessions.keys() - {self.config.address.name}:
-                self._stop_session(member)
+            for member in self._sessions.by_name.keys() - {self.config.address.name}:
+                self._sessions.stop(member)
         if self._is_cut_off and isinstance(message, Checkpoint):
             # A gateway whose monitor is stuck sends its old state, too. Only an observation shows that it works again.
             self._held_checkpoint = message
@@ -631,7 +436,7 @@ class Monitor:
 
     async def _fetch_history(self) -> None:
         """Add what the gateway has recorded to the journal. After an error, the rest follows at the next connect."""
-        session = next(iter(self._sessions.values()))
+        session = next(iter(self._sessions.by_name.values()))
         if self._history_fetcher is None or self.history is None:
             return
         try:
@@ -747,15 +552,5 @@ def _until_tick_s(now_ns: int) -> float:
     return (NS // 2 + (TICK_OFFSET_NS - NS // 2 - now_ns) % NS) / NS
 
 
-def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:
-    """Return the state of a connection that an unexpected exception has ended, and that is retried after a pause."""
-    return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))
-
-
 async def _raise(error: Exception) -> None:
     raise error
-
-
-async def _raise_result(result: Awaitable[Exception | None]) -> None:
-    if (error := await result) is not None:
-        raise error

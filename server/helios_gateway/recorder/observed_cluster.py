@@ -40,7 +40,8 @@ from helios_desktop.core.model.messages import (
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_duration, format_timestamp
 from helios_desktop.core.monitor.alerting import notifying
-from helios_desktop.core.monitor.monitor import Monitor, internal_error
+from helios_desktop.core.monitor.member_sessions import internal_error
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint
 from helios_desktop.core.recordings.saving import Creator, save

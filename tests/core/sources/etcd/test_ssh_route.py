@@ -227,7 +227,7 @@ async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Lapto
                 with contextlib.suppress(ProcessLookupError):
                     os.kill(process, signal.SIGKILL)
             await until(lambda: has_phase(Phase.BACKOFF))
-            monitor._reconnect_to("n1")
+            monitor._sessions.reconnect_to("n1")
             await until(lambda: has_phase(Phase.LIVE))
     assert second.log().count("attempt") == 1
 

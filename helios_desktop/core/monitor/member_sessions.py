@@ -1,0 +1,305 @@
+"""The sessions of one monitor: one per address, and one per member that is found, each within its limits."""
+
+import asyncio
+import logging
+import random
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from typing import Protocol
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.formatting import size_text
+from helios_desktop.core.model.observation import (
+    Cause,
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+)
+from helios_desktop.core.model.report import safe_name
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.allowance import (
+    MAX_FOUND_SESSIONS,
+    NEW_SESSIONS_PER_MINUTE,
+    TRIES_PER_MINUTE,
+    Allowance,
+    journal_bytes,
+)
+from helios_desktop.core.monitor.known_members import KnownMembers
+from helios_desktop.core.monitor.polling import messages_to_poll
+from helios_desktop.core.monitor.relay import PROTOCOL
+from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.source import Identity, SessionOptions, SourceSession
+from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
+
+_log = logging.getLogger(__name__)
+
+
+class SessionOwner(Protocol):
+    """What sessions need to know about their `Monitor`."""
+
+    config: ClusterConfig
+    topics: frozenset[Topic]
+
+    @property
+    def state(self) -> ClusterState:
+        """The current state."""
+
+    @property
+    def is_relayed(self) -> bool:
+        """Whether another process observes the cluster."""
+
+
+class MemberSessions:
+    """Starts, replaces and stops sessions. The callbacks, `phase_ns` and `refused` are those of `SessionOptions`.
+
+    may_recall: members that were found before this start are tried if all addresses fail
+    """
+
+    def __init__(
+        self,
+        owner: SessionOwner,
+        *,
+        steady_ns: Callable[[], int],
+        rng: random.Random,
+        phase_ns: int,
+        refused: RefusedPasswords,
+        on_observation: Callable[[Observation], None],
+        on_relayed: Callable[[str], None],
+        may_recall: bool,
+    ) -> None:
+        self._owner = owner
+        self._steady_ns = steady_ns
+        self._rng = rng
+        self._phase_ns = phase_ns
+        self._refused = refused
+        self._on_observation = on_observation
+        self._on_relayed = on_relayed
+        self._group: asyncio.TaskGroup | None = None
+        self.by_name: dict[str, SourceSession] = {}
+        self._session_ends: dict[str, asyncio.Future[Exception | None]] = {}
+        """By session: the first exception that one of its observations raises, or None if it has sent too much."""
+        self._allowances: dict[str, Allowance] = {}
+        """By session: how many bytes it can add to the journal."""
+        self._new_sessions = Allowance(NEW_SESSIONS_PER_MINUTE)
+        self._has_too_many_members = False
+        self._tries = Allowance(TRIES_PER_MINUTE)
+        self._discovered: dict[str, str] = {}
+        """The members that a source has discovered, by session. An address may have belonged to another member."""
+        self._may_recall = may_recall
+        self._recalled: dict[str, Identity] = {}
+        """The sessions with members that were found before this start, until a member list confirms them."""
+
+    def start(self, group: asyncio.TaskGroup) -> None:
+        """Run the first sessions in `group`, and later ones until `start_no_more`."""
+        self._group = group
+        if self._owner.config.follows_members:
+            for member in self._owner.config.first_members:
+                self._start_session(group, member, self._owner.config.address, member)
+        else:
+            for address in self._owner.config.addresses:
+                self._start_session(group, address.name, address, None)
+
+    def start_no_more(self) -> None:
+        """Start no further session, because the task group ends."""
+        self._group = None
+
+    def reconnect_to(self, node: str) -> None:
+        """Connect to the gateways of a node now, because another node reports that it is back."""
+        for name, session in self.by_name.items():
+            observer = self._owner.state.observers.get(name)
+            if observer is not None and observer.node == node and observer.phase is Phase.BACKOFF:
+                session.skip_backoff()
+
+    def fail(self, observation: Observation, error: Exception) -> bool:
+        """Restart the session whose observation has raised an exception. Return False if it is not from one."""
+        end = None if self._owner.is_relayed else self._session_ends.get(observation.observer)
+        if end is not None and not end.done():
+            end.set_result(error)
+        return end is not None
+
+    def spend(self, applied: Sequence[RecordedObservation]) -> None:
+        """Count what was added to the journal, and end each session that has exceeded its allowance."""
+        now_ns = self._steady_ns()
+        relay = next(iter(self.by_name), None) if self._owner.is_relayed else None
+        for observer, size in journal_bytes(applied).items():
+            name = relay or observer
+            is_exceeded = name in self._allowances and not self._allowances[name].spend(size, now_ns)
+            if is_exceeded and not self._session_ends[name].done():
+                self._session_ends[name].set_result(None)
+
+    def _start_session(self, group: asyncio.TaskGroup, name: str, address: Address, node: str | None) -> None:
+        """Run a session. If it raises an exception or sends too much, a new one replaces it after a pause."""
+        session = self.by_name[name] = self._open_session(name, address, node)
+
+        async def run() -> None:
+            while self.by_name.get(name) is session:  # otherwise its member was removed
+                allowance, end = self._allowances[name], self._session_ends[name]
+                await run_until_first_end(session.run(), _raise_result(end))
+                if end.cancelled() or not end.done():
+                    return
+                _log.warning("%s: sent more than the limit; disconnected for %.0f s", name, allowance.pause_s)
+                detail = f"{size_text(allowance.per_minute)} per minute"
+                retry_at_ns = self._steady_ns() + round(allowance.pause_s * NS)
+                replace_session(ConnectionChange(Phase.BACKOFF, Cause.TOO_MUCH_DATA, detail, 1, retry_at_ns))
+                await asyncio.sleep(allowance.pause_s)
+
+        def on_failure(error: Exception, pause_s: float) -> None:
+            replace_session(internal_error(error, self._steady_ns(), pause_s))
+
+        def replace_session(change: ConnectionChange) -> None:
+            nonlocal session
+            if self.by_name.get(name) is not session:
+                return
+            # Replaced before the pause, so that the new one gets what the user asks for meanwhile.
+            session = self.by_name[name] = self._open_session(name, address, node)
+            before, now_ns = self._owner.state.observers.get(name) or ObserverState(name), self._steady_ns()
+            change = replace(change, source=address.source)
+            self._on_observation(connection_observation(name, before.epoch, now_ns, change))
+
+        group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
+
+    def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
+        self._session_ends[name] = asyncio.get_running_loop().create_future()
+        self._allowances[name] = Allowance(SOURCES[address.source].max_bytes_per_minute)
+        before = self._owner.state.observers.get(name)
+        options = SessionOptions(
+            name,
+            on_observation=self._on_observation,
+            now_ns=self._steady_ns,
+            rng=self._rng,
+            phase_ns=self._phase_ns,
+            node=node,
+            topics=self._owner.topics,
+            epoch=0 if before is None else before.epoch,
+            refused=self._refused,
+            on_members=self._watch_members,
+            earlier=self._recalled.get(name),
+            may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),
+            relay_protocol=PROTOCOL if len(self._owner.config.addresses) == 1 and node is None else "",
+            on_relayed=self._on_relayed,
+        )
+        return SOURCES[address.source].open_session(self._owner.config.endpoint(address), options)
+
+    def stop(self, name: str) -> None:
+        """Stop a session."""
+        self.by_name.pop(name).stop()
+        for by_session in (self._discovered, self._session_ends, self._allowances):
+            by_session.pop(name, None)
+
+    def _may_start_session(self, name: str) -> bool:
+        """Count a session that a member list asks for. One that is refused is asked for again later."""
+        if len(self.by_name) >= len(self._owner.config.addresses) + MAX_FOUND_SESSIONS:
+            if not self._has_too_many_members:
+                _log.warning("only %d members are connected to without being named", MAX_FOUND_SESSIONS)
+            self._has_too_many_members = True
+            return False
+        return safe_name(name) == name and self._spend_one(self._new_sessions, "new members")
+
+    def _spend_one(self, allowance: Allowance, what: str) -> bool:
+        is_first_refusal = not allowance.is_exceeded
+        is_allowed = allowance.spend(1, self._steady_ns())
+        if not is_allowed and is_first_refusal:
+            _log.warning("more than %d %s in one minute; the others must wait", allowance.per_minute, what)
+        return is_allowed
+
+    @property
+    def _follows_members(self) -> bool:
+        """Whether one address serves all members with `?node=`, as a gateway does that simulates its cluster."""
+        is_one_gateway = len(self._owner.config.addresses) == 1 and not self._owner.is_relayed
+        return self._owner.config.follows_members or (is_one_gateway and self._owner.state.is_simulated)
+
+    def follow_members(self) -> None:
+        """Start a session for each new member of the cluster, and stop those of removed members."""
+        members = self._owner.state.nodes.keys()
+        if not members or self._group is None or not self._follows_members:
+            return
+        # A session without `?node=` stays, and observes the gateway's default node.
+        named = {address.name for address in self._owner.config.addresses}
+        observed = {observer.node for name, observer in self._owner.state.observers.items() if name in named}
+        for member in sorted(members - self.by_name.keys() - observed):
+            if self._may_start_session(member):
+                self._start_session(self._group, member, self._owner.config.address, member)
+        for removed in self.by_name.keys() - members - named:
+            self.stop(removed)
+
+    def _watch_members(self, members: Mapping[str, Address]) -> None:
+        """Open a session for each new member that a source has found, and stop those of removed members."""
+        if self._group is None:
+            return
+        self._end_recall()
+        observers = self._owner.state.observers
+        nodes = {
+            name: self._discovered.get(name) or (name in observers and observers[name].node) for name in self.by_name
+        }
+        for name, node in nodes.items():
+            if node and (node not in self._owner.state.members or self._has_moved(name, members.get(node))):
+                self.stop(name)
+        watched = {node for name, node in nodes.items() if name in self.by_name}
+        for node in sorted((members.keys() & self._owner.state.members.keys()) - watched):
+            address = members[node]
+            if address.name not in self.by_name and self._may_start_session(address.name):
+                self._discovered[address.name] = node
+                self._start_session(self._group, address.name, address, node)
+
+    def _has_moved(self, name: str, address: Address | None) -> bool:
+        """Return whether a discovered address does not lead to its member, and a list has one that was never tried."""
+        observer = self._owner.state.observers.get(name)
+        if (
+            address is None
+            or observer is None
+            or name not in self._discovered
+            or address.name in self._owner.state.observers
+        ):
+            return False
+        return observer.is_down or observer.node not in {None, self._discovered[name]}
+
+    def recall_members(self, known: KnownMembers, observations: Sequence[Observation]) -> None:
+        """Update the known members, and open sessions with those from before this start if all addresses have failed.
+
+        An address that responds decides which cluster this is, since it can be another one by now.
+        """
+        if any(observation.kind is Kind.TICK for observation in observations):
+            known.update(self._owner.state)
+        observers = (self._owner.state.observers.get(address.name) for address in self._owner.config.addresses)
+        if self._may_recall and self._group is not None and all(one is not None and one.is_down for one in observers):
+            self._may_recall = False
+            for address, identity in known.addresses().items():
+                if address.name not in self.by_name:
+                    self._recalled[address.name] = identity
+                    self._start_session(self._group, address.name, address, None)
+
+    def _end_recall(self) -> None:
+        """Stop the sessions with earlier addresses that have failed. The present member list has the right ones."""
+        self._may_recall = False
+        for name in tuple(self._recalled):
+            observer = self._owner.state.observers.get(name)
+            has_failed = observer is not None and observer.phase in {Phase.BACKOFF, Phase.REJECTED}
+            if has_failed or (observer is not None and not observer.is_stale):
+                del self._recalled[name]
+            if has_failed and name in self.by_name:
+                self.stop(name)
+
+    def poll(self, now_ns: int) -> None:
+        """Let each session request the data that are due."""
+        for name, session in self.by_name.items():
+            observer = self._owner.state.observers.get(name)
+            if observer is not None:
+                session.poll(messages_to_poll(self._owner.state, observer, now_ns))
+
+
+def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:
+    """Return the state of a connection that an unexpected exception has ended, and that is retried after a pause."""
+    return ConnectionChange(Phase.BACKOFF, Cause.INTERNAL_ERROR, error_name(error), 1, now_ns + round(pause_s * NS))
+
+
+async def _raise_result(result: Awaitable[Exception | None]) -> None:
+    if (error := await result) is not None:
+        raise error
