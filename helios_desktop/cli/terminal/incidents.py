@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.incident_story import incident_story
 from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
-from helios_desktop.core.model.formatting import date_text, duration_text, minute_text, time_text
+from helios_desktop.core.model.formatting import date_text, length_text, minute_text, time_text
 from helios_desktop.core.model.incident import Incident
 
 _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}
@@ -28,7 +28,7 @@ def incident_row(moment: Moment, incident: Incident, width: int) -> Content:
     colour = _COLOURS.get(incident.severity, QUIET) if is_lasting else FAINT
     if incident.until_ns is not None:
         has_duration = "{duration}" in incident.phrases[1]
-        end = duration_text(incident.until_ns - incident.since_ns) if has_duration else ""
+        end = length_text(incident.since_ns, incident.until_ns) if has_duration else ""
     elif is_lasting:
         end = "ongoing" if incident.back_ns is None else "recovering"
     else:

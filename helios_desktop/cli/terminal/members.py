@@ -18,6 +18,7 @@ from helios_desktop.core.model.formatting import (
     age_text,
     count_text,
     latency_text,
+    rough_age_text,
     share_text,
     size_text,
     time_text,
@@ -76,7 +77,7 @@ def _quota_bar(one: _Figures) -> Part:
 
 def _uptime(one: _Figures) -> Part:
     started = one.report.started_ns
-    return UNKNOWN if started is None else age_text(one.now_ns - started.value)
+    return UNKNOWN if started is None else rough_age_text(one.now_ns - started.value)
 
 
 def _snapshot(one: _Figures) -> Part:

@@ -134,6 +134,18 @@ def age_text(duration_ns: float) -> str:
     return " ".join(with_unit(count_text(number), unit) for number, unit in parts[:2] if number) or with_unit(0, "s")
 
 
+def rough_age_text(duration_ns: float) -> str:
+    """Return `age_text` in one unit: `10 min` instead of `10 min 4 s`, which would be movement without information."""
+    return age_text(duration_ns).partition(" ")[0]
+
+
+def length_text(since_ns: int, until_ns: int) -> str:
+    """Return the length of a period so that it fits its times in whole seconds; below a second like `duration_text`."""
+    if until_ns - since_ns < NS:
+        return duration_text(until_ns - since_ns)
+    return age_text((until_ns // NS - since_ns // NS) * NS)
+
+
 def duration_text(duration_ns: float) -> str:
     """Return a measured duration: `40 ms`, `0.9 s`, `12.4 s`, and from one minute on like `age_text`."""
     if duration_ns <= 0 or duration_ns >= 60 * NS:

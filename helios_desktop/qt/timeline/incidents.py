@@ -16,7 +16,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event, Gap, LeaderChange, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
-from helios_desktop.core.model.formatting import age_text, count_text, duration_text
+from helios_desktop.core.model.formatting import age_text, count_text, length_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, incident_rows
 from helios_desktop.core.model.sentences import as_sentence, names_text
@@ -322,8 +322,6 @@ def entry_duration_text(entry: Entry, now_ns: int) -> str:
     until_ns = now_ns if entry.until_ns is None or (entry.is_lasting and entry.until_ns > now_ns) else entry.until_ns
     if until_ns <= entry.since_ns or not entry.has_duration:
         return ""
-    duration_ns = until_ns - entry.since_ns
-    if not entry.is_lasting and duration_ns >= NS:
-        duration_ns = (until_ns // NS - entry.since_ns // NS) * NS  # as in the title of its story
-    text = age_text(duration_ns) if duration_ns >= NS else duration_text(duration_ns)
+    is_counting = entry.is_lasting and until_ns - entry.since_ns >= NS
+    text = age_text(until_ns - entry.since_ns) if is_counting else length_text(entry.since_ns, until_ns)
     return f"> {text}" if entry.is_at_least else text

@@ -10,7 +10,7 @@ from PySide6.QtWidgets import QFrame, QHBoxLayout, QVBoxLayout, QWidget
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.model.event_types import PERIODIC_TYPES
-from helios_desktop.core.model.formatting import TimeStyle, age_text, amount_text, clock_style, minute_text
+from helios_desktop.core.model.formatting import TimeStyle, amount_text, clock_style, minute_text, rough_age_text
 from helios_desktop.core.model.report import Sourced
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
@@ -124,7 +124,9 @@ class SubscriptionsPopover(QFrame):
         self.resize(_WIDTH_PX, self.heightForWidth(_WIDTH_PX))
         corner = button.mapToGlobal(QPoint(button.width() - self.width(), button.height() + 4))
         self.move(max(button.screen().availableGeometry().left(), corner.x()), corner.y())
+
         self.show()
+
         self.switches[Topic.STATUS].setFocus()
 
     def showEvent(self, event: QShowEvent) -> None:
@@ -277,7 +279,7 @@ def traffic_text(state: ClusterState, topic: Topic, now_ns: int) -> str:
     if rate_hz and types_of(topic) & PERIODIC_TYPES:
         return f"{amount_text(round(60 * rate_hz))} per minute"
     last_ns = max((_last_ns(topic, observer) for observer in observers), default=0)
-    return f"last {age_text(now_ns - last_ns)} ago" if last_ns else "no messages yet"
+    return f"last {rough_age_text(now_ns - last_ns)} ago" if last_ns else "no messages yet"
 
 
 def _last_ns(topic: Topic, observer: ObserverState) -> int:

@@ -6,7 +6,15 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.cluster.subscriptions import off_since_ns
-from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle, age_text, count_text, size_text, time_text
+from helios_desktop.core.model.formatting import (
+    UNKNOWN,
+    TimeStyle,
+    age_text,
+    count_text,
+    rough_age_text,
+    size_text,
+    time_text,
+)
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
@@ -146,7 +154,7 @@ def _uptime(node: NodeState, observer: ObserverState, now_ns: int, *, is_old: bo
     reported = observer.report.uptime
     if reported is None or node.uptime_ns is None:
         return TileValue("Uptime", UNKNOWN)
-    return TileValue("Uptime", _one_unit(node.uptime_ns), is_old or now_ns - reported.at_ns > _UPTIME_VALID_NS)
+    return TileValue("Uptime", rough_age_text(node.uptime_ns), is_old or now_ns - reported.at_ns > _UPTIME_VALID_NS)
 
 
 def _snapshot_text(observer: ObserverState, now_ns: int) -> str:
@@ -162,12 +170,7 @@ def _snapshot_text(observer: ObserverState, now_ns: int) -> str:
     is_new = snapshot.size_bytes is not None or known.at_ns > (observer.steady_ns or known.at_ns)
     if age_ms is None and not (is_new and snapshot.statistics is None and known.observation.kind is Kind.FRAME):
         return f"index {count_text(snapshot.index)}"
-    return f"{_one_unit(now_ns - known.at_ns + (age_ms or 0) * 1_000_000)} ago"
-
-
-def _one_unit(duration_ns: int) -> str:
-    """Return `10 min` instead of `10 min 4 s`, which would be movement without information."""
-    return age_text(duration_ns).partition(" ")[0]
+    return f"{rough_age_text(now_ns - known.at_ns + (age_ms or 0) * 1_000_000)} ago"
 
 
 def _count(count: int | None) -> str:

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from helios_desktop.cli.terminal.cells import as_ascii
+from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices, Mode
 from tests.cli.terminal.played import DOMAIN, PlayedMonitor, captured, screen
 from tests.core.export.story import story
@@ -64,6 +65,16 @@ def test_killed_leader_comes_first_without_its_old_values() -> None:
     assert re.match(
         r"│ ✕ ip-\S+ +Unreachable +[A-Z][a-z ]+ since [\d:]+ +│", rows[rows.index(row_of(text, "NAME")) + 1]
     )
+
+
+def test_incident_has_the_same_duration_in_its_row_and_in_its_story() -> None:
+    monitor = PlayedMonitor(captured("leader_killed", 1_000))
+    (duration,) = re.findall(r"for (\d+ s)", screen(monitor, choices=Choices("why", _newest(monitor))))[:1]
+    assert row_of(screen(monitor), "› ").endswith(f" {duration} │")
+
+
+def _newest(monitor: PlayedMonitor) -> tuple[str, int]:
+    return Moments(monitor).take().incidents[0].key
 
 
 def test_old_data_does_not_look_live() -> None:
