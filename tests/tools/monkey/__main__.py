@@ -6,6 +6,7 @@ itself; for how long others had the processor, the kernel says.
 """
 
 import argparse
+import gc
 import os
 import random
 import sys
@@ -31,12 +32,14 @@ def main(arguments: Sequence[str]) -> int:
     print(f"seed {seed}, {options.minutes:g} minutes", flush=True)
     app = QApplication(["helios-desktop"])
     load_fonts()
+    gc.freeze()  # as the program does
 
     async def run() -> int:
         say = (lambda line: print(line, flush=True)) if options.verbose else (lambda _line: None)
         findings = await play(app, seed, 60 * options.minutes, say)
         for sentence, steps in findings.found.items():
             print(f"\n{sentence}\n  after:", *steps[-8:], sep="\n    ")
+        print("reached:", ", ".join(f"{name} {count}×" for name, count in findings.reached.items()))
         print(f"{len(findings.found)} findings with seed {seed}")
         return 1 if findings.found else 0
 

@@ -1,17 +1,24 @@
 """A hand that does anything to the window: clicks, keys, the wheel, sizes, actions. By a seed."""
 
 import random
-from collections.abc import Callable
-from typing import Final
+from collections import Counter
+from collections.abc import Callable, Iterator
+from typing import Final, NamedTuple
 
-from PySide6.QtCore import QPoint, QPointF, Qt
-from PySide6.QtGui import QWheelEvent
+from PySide6.QtCore import QPoint, QPointF, QRect, Qt
+from PySide6.QtGui import QTextCursor, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QAbstractButton, QApplication, QFileDialog, QWidget
 from shiboken6 import isValid
 
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.qt.connect.fields import ChoiceBar
+from helios_desktop.qt.graphs.definitions import METRIC
+from helios_desktop.qt.graphs.graph_list import GraphList
+from helios_desktop.qt.inspector.details_page import DetailsText
+from helios_desktop.qt.window.demo_panel import STOP_LEADER
 from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.window.subscriptions import TopicSwitch
 
 _KEYS: Final = (
     *(Qt.Key.Key_Tab, Qt.Key.Key_Backtab, Qt.Key.Key_Return, Qt.Key.Key_Escape, Qt.Key.Key_Space, Qt.Key.Key_Delete),
@@ -34,19 +41,79 @@ _CHOICES: Final = (
     ("size", 4),
     ("close", 6),
     ("incident", 3),
+    ("aim", 14),
 )
-
-
 _SEARCHED_EVENTS: Final = 2_000
 
 
+class Target(NamedTuple):
+    """A control that random clicks hardly ever hit.
+
+    places: yields where it is in a widget, if it is there
+    way:    the actions that bring it into view, one per step; "incident" opens one
+    """
+
+    places: Callable[[QWidget], Iterator[QRect]]
+    way: tuple[str, ...]
+
+
+def _whole(matches: Callable[[QWidget], bool]) -> Callable[[QWidget], Iterator[QRect]]:
+    return lambda widget: iter([widget.rect()] * matches(widget))
+
+
+def _button(*beginnings: str) -> Callable[[QWidget], Iterator[QRect]]:
+    return _whole(lambda widget: isinstance(widget, QAbstractButton) and widget.text().startswith(beginnings))
+
+
+def _metrics(widget: QWidget) -> Iterator[QRect]:
+    if isinstance(widget, GraphList):
+        for number, row in enumerate(widget.graphs.rows):
+            if row.key.startswith(METRIC):
+                yield widget.visualRect(widget.graphs.index(number, 0))
+
+
+def _links(beginning: str) -> Callable[[QWidget], Iterator[QRect]]:
+    def places(widget: QWidget) -> Iterator[QRect]:
+        if isinstance(widget, DetailsText):
+            cursor = QTextCursor(widget.document())
+            while cursor.movePosition(QTextCursor.MoveOperation.NextCharacter):
+                if cursor.charFormat().anchorHref().startswith(beginning):
+                    at = widget.cursorRect(cursor).center() - QPoint(3, 0)
+                    if widget.anchorAt(at):
+                        yield QRect(at, at)
+
+    return places
+
+
+TARGETS: Final = {
+    "a subscription": Target(_whole(lambda one: isinstance(one, TopicSwitch)), ("cluster.demo", "subscriptions.show")),
+    "Stop the leader": Target(_button(STOP_LEADER), ("cluster.demo",)),
+    "Start a node": Target(_button("Start node"), ("cluster.demo",)),
+    "a custom metric": Target(_metrics, ("cluster.demo", "size")),
+    "Copy as text": Target(_button("Copy as text"), ("cluster.demo", "incident")),
+    "Create report": Target(_button("Create report"), ("cluster.demo", "incident")),
+    "the copy button of a command": Target(_links("command:"), ("cluster.demo", "size", "incident")),
+    "a piece of evidence": Target(_links("raw:"), ("cluster.demo", "size", "incident")),
+    "a choice of the Connect dialog": Target(
+        _whole(lambda one: isinstance(one.parent(), ChoiceBar)), ("cluster.connect",)
+    ),
+}
+PAST_INCIDENT: Final = "a past incident"
+
+
 class Hand:
-    """`step` does one thing, and first says which. By the same `rng`, the same window gets the same steps."""
+    """`step` does one thing, and first says which. By the same `rng`, the same window gets the same steps.
+
+    reached: how often each of `TARGETS` was clicked, and in how many steps the window showed `PAST_INCIDENT`
+    """
 
     def __init__(self, window: MainWindow, rng: random.Random, say: Callable[[str], None]) -> None:
         self._window = window
         self._rng = rng
         self._say = say
+        self._target = ""
+        self._way: list[str] = []
+        self.reached = Counter(dict.fromkeys((*TARGETS, PAST_INCIDENT), 0))
 
     def step(self) -> None:
         """Do something. What it does may run a menu's own loop: call it from a timer, never in a coroutine."""
@@ -54,9 +121,16 @@ class Hand:
         if isinstance(on_top, QFileDialog):
             self._answer(on_top)
             return
+        self.reached[PAST_INCIDENT] += window.view.is_past_incident
         kinds, weights = zip(*_CHOICES, strict=True)
-        (kind,) = self._rng.choices(kinds, weights)
+        self._do(self._approach(window) if self._way else self._rng.choices(kinds, weights)[0])
+
+    def _do(self, kind: str) -> None:
+        window = self._window
         match kind:
+            case "aim":
+                self._target = self._rng.choice(list(TARGETS))
+                self._way = ["close", *TARGETS[self._target].way, "wait", "wait"]
             case "click":
                 self._click(self._widget(window))
             case "wheel":
@@ -73,8 +147,35 @@ class Hand:
                 size = self._rng.randint(300, 1900), self._rng.randint(200, 1000)
                 self._say(f"resize to {size}")
                 window.resize(*size)
-            case _:
+            case "close":
                 self._close()
+            case "wait":
+                pass
+            case _:
+                self._say(f"action {kind}")
+                window.commands[kind].trigger()
+
+    def _approach(self, window: MainWindow) -> str:
+        """Click the target if it is in view. Otherwise return the next step of the way to it."""
+        on_top = QApplication.activePopupWidget() or QApplication.activeModalWidget()
+        found = [
+            (widget, seen)
+            for widget in (on_top or window).findChildren(QWidget)
+            if widget.isVisible() and widget.isEnabled() and widget.window() is (on_top or window)
+            for place in TARGETS[self._target].places(widget)
+            if not (seen := place & _visible_part(widget)).isEmpty()
+        ]
+        if not found:
+            step = self._way.pop(0)
+            # No action can be reached beneath a dialog or a menu.
+            return step if on_top is None or step == "wait" else "close"
+        self._way = []
+        self.reached[self._target] += 1
+        widget, place = self._rng.choice(found)
+        self._say(f"click {self._target} in {_name(widget)}")
+        top = widget.window()
+        QTest.mouseClick(top.windowHandle(), Qt.MouseButton.LeftButton, pos=widget.mapTo(top, place.center()))
+        return "wait"
 
     def _widget(self, window: MainWindow) -> QWidget:
         """One that can be seen, in what is open above the others."""
@@ -174,6 +275,16 @@ class Hand:
         if top is not None:
             self._say(f"close {_name(top)}")
             top.close()
+
+
+def _visible_part(widget: QWidget) -> QRect:
+    """What its parents leave of it. Unlike in `visibleRegion`, its own children do not cover it."""
+    part, parent = widget.rect(), widget
+    while not parent.isWindow() and (above := parent.parentWidget()) is not None:
+        parent = above
+        part &= parent.rect().translated(widget.mapFrom(parent, QPoint()))
+    # The screen can be smaller than the window's least size.
+    return part & QRect(widget.mapFrom(parent, QPoint()), parent.windowHandle().size())
 
 
 def _name(widget: QWidget) -> str:

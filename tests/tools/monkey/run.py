@@ -7,7 +7,7 @@ import random
 import socket
 import tempfile
 import traceback
-from collections import deque
+from collections import Counter, deque
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, chdir, contextmanager, suppress
 from pathlib import Path
@@ -43,6 +43,8 @@ _STEP_S: Final = (0.0, 0.12)
 _TROUBLE_S: Final = (2.0, 9.0)
 _KEPT_STEPS: Final = 25
 _GOODBYE_S: Final = 60.0
+_REACHES_ALL_S: Final = 300.0
+"""A run this long proves too little if it misses one of the hand's targets."""
 
 
 class Findings:
@@ -51,6 +53,7 @@ class Findings:
     def __init__(self) -> None:
         self.steps: deque[str] = deque(maxlen=_KEPT_STEPS)
         self.found: dict[str, tuple[str, ...]] = {}
+        self.reached: Counter[str] = Counter()
 
     def add(self, sentence: str) -> None:
         """Keep it, where it is new."""
@@ -92,12 +95,16 @@ async def _steps(
         say(step)
 
     hand = Hand(window, rng, log_step)
+    findings.reached = hand.reached
     loop = asyncio.get_running_loop()
     until_s = loop.time() + lasts_s
     while loop.time() < until_s:
         # A menu runs a loop of its own, in which no task may be that waits for it.
         QTimer.singleShot(0, hand.step)
         await asyncio.sleep(rng.uniform(*_STEP_S))
+    if lasts_s >= _REACHES_ALL_S:
+        for name in (name for name, count in hand.reached.items() if not count):
+            findings.add(f"never reached: {name}")
 
 
 async def _trouble(wire: Wire, rng: random.Random, findings: Findings) -> None:
@@ -114,7 +121,7 @@ async def _program(app: QApplication, home: Path, rng: random.Random) -> AsyncIt
     saved_clusters = SavedClusters(home / "config")
     settings = LiveSettings(SettingsFile(home / "config"))
     program = Program(
-        DemoOptions(seed=rng.randrange(1000)),
+        DemoOptions(seed=rng.randrange(1000), has_past=True),
         make_clock(),
         saved_clusters,
         Secrets(lambda: None),
