@@ -88,10 +88,11 @@ class AddressField(QPlainTextEdit):
         self.setProperty("kind", "field")
         self.setTabChangesFocus(True)
         self.setLineWrapMode(QPlainTextEdit.LineWrapMode.NoWrap)
-        self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+
         self.document().setDocumentMargin(2)
         self.setToolTip("Addresses of one cluster: one per line (Shift+Enter), or separated by commas")
         self.textChanged.connect(self._fit)
+        self.horizontalScrollBar().rangeChanged.connect(self._fit)
         self._fit()
 
     def text(self) -> str:
@@ -119,7 +120,9 @@ class AddressField(QPlainTextEdit):
     def _fit(self) -> None:
         lines = min(max(self.blockCount(), _MIN_LINES), _MAX_LINES)
         margins = 2 * round(self.document().documentMargin()) + _FRAME_PX
-        self.setFixedHeight(lines * self.fontMetrics().lineSpacing() + margins)
+        bar = self.horizontalScrollBar()
+        bar_px = bar.sizeHint().height() if bar.maximum() else 0
+        self.setFixedHeight(lines * self.fontMetrics().lineSpacing() + margins + bar_px)
 
 
 class FormRow(QWidget):

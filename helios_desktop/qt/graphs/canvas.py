@@ -59,7 +59,7 @@ _MARK_PX: Final = 16
 _MIN_GRAPH_PX: Final = 90
 _OTHERS_SHARE: Final = 0.8
 """The graphs below the first one have this share of the average height."""
-_MIN_PLOT_PX: Final = 320
+_MIN_PLOT_PX: Final = 200
 """A narrower plot gets the room of the names."""
 _NODE_LANES_WIDTH: Final = 1_440
 """From this width of the window on, each node has a lane."""

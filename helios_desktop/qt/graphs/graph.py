@@ -86,6 +86,7 @@ class GraphReading(NamedTuple):
 
     An old value is dimmed; a `high` one is drawn like a warning.
     extreme: "peak" or "lowest" if it is not the latest value; point: its time in seconds since the epoch, and itself
+    stands_out: the extreme is far from what is usual, and not one of many like it
     """
 
     value: str = ""
@@ -96,6 +97,7 @@ class GraphReading(NamedTuple):
     is_critical: bool = False
     extreme: str = ""
     point: tuple[float, float] | None = None
+    stands_out: bool = False
 
 
 class ShownLine(NamedTuple):
@@ -251,13 +253,16 @@ class GraphRow:
         value *= sign
         if self.definition.is_stepped:
             return GraphReading(text(value), f"from {text(usual_value)}" * (value != usual_value), name)
+        # A peak beside a usual value that is higher would read like a mistake.
+        is_milder = sign * value < sign * usual_value
         return GraphReading(
             text(value),
-            f"usually {text(usual_value)}",
+            f"{'above' if sign < 0 else 'below'} usual" if is_milder else f"usually {text(usual_value)}",
             name,
             is_high=value > self.definition.high,
             extreme="lowest" if sign < 0 else "peak",
             point=(at_s, value),
+            stands_out=value > self.definition.high or max(value, usual_value) > 2 * min(value, usual_value),
         )
 
     def _fit_axis(self) -> AxisRange:

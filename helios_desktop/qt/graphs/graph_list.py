@@ -197,7 +197,8 @@ class GraphList(QListView):
         """Draw the line between the timeline and the lists, if they are side by side."""
         super().paintEvent(event)
         if self.x():
-            QPainter(self.viewport()).fillRect(0, _HEADING_PX, 1, self.height(), self._panel.view.theme.hairline)
+            height = self.height() - 3 * _HEADING_PX
+            QPainter(self.viewport()).fillRect(0, _HEADING_PX, 1, height, self._panel.view.theme.hairline)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
         """Add or remove a graph, or open the subscriptions."""

@@ -207,12 +207,12 @@ class GraphPainter:
             self._covered = [one for one in self._covered if one not in others]
 
     def _label_lines(self) -> None:
-        """Name the line that has the extreme value, and each line that ends early where it ends."""
+        """Name the line that has an unusual extreme, and each line that ends early where it ends."""
         graph, look, px = self.graph, self._look, self._look.measures.body
         for one in graph.lines:
             name, colour = look.names.of(one.line.name), self._pen_of(one)[0]
             point = graph.reading.point if graph.reading.line == one.line.name else None
-            if point is not None and len(graph.lines) > 1:
+            if point is not None and graph.reading.stands_out and len(graph.lines) > 1:
                 x, y = self._x(round(point[0] * NS)), self._y(point[1])
                 sides = [(x + gap, False) for gap in (14, 40)] + [(x - gap, True) for gap in (14, 40)]
                 places = ((at, y + dy, is_right) for dy in (-12, 0, 14, 28) for at, is_right in sides)

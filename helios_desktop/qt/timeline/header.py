@@ -23,6 +23,8 @@ _TYPING_MS: Final = 120
 """The filter is applied when the user stops typing for this long."""
 _MAX_FIELD_PX: Final = 300
 _MIN_FIELD_PX: Final = 120
+_WORDS_FROM_PX: Final = 680
+"""In less room, as beside the side panel of a small window, buttons with a symbol have no text."""
 
 
 class Tab(StrEnum):
@@ -206,8 +208,12 @@ class TimelineHeader(QWidget):
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Follow the font size of the window."""
+        """Follow the font size of the window, and the room."""
         super().resizeEvent(event)
+        has_words = self.width() >= _WORDS_FROM_PX
+        for button, symbol in ((self.search_button, "search"), (self.more_graphs, "plus")):
+            button.show_parts(button.accessibleName() if has_words else "", symbol)
+            show_tip(button, "" if has_words else button.accessibleName())
         self._apply_theme()
 
     def _build(self) -> None:
@@ -227,6 +233,8 @@ class TimelineHeader(QWidget):
         self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
         self.stop.hide()
         self.more_graphs.hide()
+        for named in (self.search_button, self.more_graphs):
+            named.setAccessibleName(named.text())
         self.stop.setAccessibleName("Cancel the search and keep its results")
         self.search.setPlaceholderText("node:node1 type:leader_change election")
         self.search.setAccessibleName("Filter the timeline")

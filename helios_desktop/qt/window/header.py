@@ -26,7 +26,7 @@ from helios_desktop.qt.style.style_sheet import BODY, SMALL
 from helios_desktop.qt.style.theme import Band, ui_font
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
-from helios_desktop.qt.widgets.labels import show_tip
+from helios_desktop.qt.widgets.labels import ElidedLabel, show_tip, tint
 from helios_desktop.qt.widgets.painting import environment_colours, is_production
 from helios_desktop.qt.window.subscriptions import SubscriptionsButton
 from helios_desktop.qt.wording.connection_text import (
@@ -75,6 +75,8 @@ class Header(QWidget):
         self.badge = _Badge()
         self.insecure = _Badge()
         """Shown for as long as certificates are not verified."""
+        self.domain = ElidedLabel("")
+        """The domain that the names of the members leave out. It only gets the room that is left."""
         self._demo_buttons: tuple[FlatButton, ...] = ()
         self._is_demo = False
         self.time = FlatButton()
@@ -173,9 +175,11 @@ class Header(QWidget):
             warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
         )
         self.time.setVisible(self._is_past)
+        # With an incident, it is above the lanes.
+        self.domain.show_line(view.names.label if is_wide and view.story is None else "")
         self.pause.setAccessibleName("" if self._is_past or view.is_paused else "Pause the view")
         if view.story is not None and view.is_past_incident:
-            self._show_past_incident(view.story, environment, is_wide=is_wide)
+            self._show_past_incident(view.story, environment, is_wide=self.width() >= _DATE_FROM_PX)
         elif view.is_replay:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
             # In a small window, the health of the live cluster needs the room of the date.
@@ -251,6 +255,7 @@ class Header(QWidget):
         on_button = ink if is_plain else band.text
         self.wait.set_colours(ink, band.quiet, band.strong)
         bar = (theme.on_accent,) * 3 if self._is_past else (ink, band.quiet, band.strong)
+        tint(self.domain, bar[1])
         for button in self._bar.findChildren(FlatButton):
             if button is self.pause and self._is_past:
                 button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
@@ -352,7 +357,7 @@ class Header(QWidget):
         row.addWidget(self.insecure)
         show_tip(self.insecure, f"{NOT_VERIFIED} {NOT_VERIFIED_ADVICE}")
         row.addWidget(self.time)
-        row.addStretch(1)
+        row.addWidget(self.domain, 1)
         row.setSpacing(PADDING)
         for control in (self.live, self.range, self.pause, self.bell, self.search, self.subscriptions):
             row.addWidget(control)

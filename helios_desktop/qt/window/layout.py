@@ -90,7 +90,7 @@ def share_height(
     wanted = (INCIDENT_ROWS, INCIDENT_ROWS) if is_incident else (WANTED_ROWS, MORE_ROWS)
     graph, with_more_rows = ((free - rows * measures.row) // graphs - _GAP for rows in wanted)
     graph = min(graph, max(with_more_rows, _GOOD_GRAPH))
-    graph = min(max(graph, MIN_GRAPH), MAX_GRAPH)
+    graph = min(max(graph, MIN_GRAPH), 2 * MAX_GRAPH if is_incident else MAX_GRAPH)
     return Heights(graphs, graph, room - history - AXIS - graphs * (graph + _GAP), history)
 
 

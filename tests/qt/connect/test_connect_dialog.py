@@ -307,6 +307,13 @@ def test_address_field_grows_from_three_to_five_lines(asked: Asked) -> None:
     assert heights[0] == heights[1] == heights[2] < heights[3] < heights[4] == heights[5] == heights[6]
 
 
+def test_long_addresses_get_a_scroll_bar_that_covers_none_of_them(asked: Asked, qtbot: QtBot) -> None:
+    field = asked.dialog.form.address
+    height = field.viewport().height()
+    field.setText("\n".join(f"https://ip-10-0-12-{host}.eu-west-1.compute.internal:2379" for host in range(3)))
+    qtbot.waitUntil(lambda: field.horizontalScrollBar().isVisible() and field.viewport().height() == height)
+
+
 async def test_another_environment_label_can_be_typed_and_is_shown_again(qtbot: QtBot, host: FakeHost) -> None:
     asked = Asked(qtbot, host)
     asked.fill("localhost:1", name="eu")

@@ -229,6 +229,14 @@ def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, 
     assert panel.visible_ns() == paused
 
 
+def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 20)
+    run(live, 30, p99_ms=3.0)
+    view.show(live.monitor)
+    graph(panel).update(panel.data._replace(studied=(START_S + 25, START_S + 40)))
+    assert reading(panel) == ("3 ms", "below usual")
+
+
 def test_drag_selects_a_time_range_and_double_click_resets_it(
     panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
 ) -> None:
@@ -241,6 +249,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == panel.visible_ns()[0]
     assert reading(panel) == ("4 ms", "usually 4 ms")
+    assert not {label.text for label in panel.drawn[0].labels} & set(view.state.members), "no line stands out"
     QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)

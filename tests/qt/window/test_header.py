@@ -28,6 +28,8 @@ from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from tests.qt.recordings import Until, begin, written
 from tests.qt.scene import SpyMonitor, Story
 from tests.qt.simulated import SimulatedStory
+from tests.tools.gallery.clusters import GalleryCluster
+from tests.tools.gallery.states import EC2
 
 
 @pytest.fixture
@@ -211,3 +213,11 @@ def test_headline_drops_the_domain_that_all_members_share() -> None:
     state = ClusterState(members={name: ListedMember(name) for name in names})
     health = ClusterHealth(headline=f"{names[0]} is stopped", detail=f"Writes work on {names[1]}.")
     assert headline_of(state, health, None, 0) == ("ip-10-0-1 is stopped", "", "Writes work on ip-10-0-2.")
+
+
+async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, view: ViewContext) -> None:
+    cluster = GalleryCluster(*EC2)
+    await cluster.run(12)
+    view.show(cluster.story.monitor)
+    assert header.domain.text() == "*.eu-west-1.compute.internal"
+    assert "compute" not in header.headline.sentence

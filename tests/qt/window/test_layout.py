@@ -34,6 +34,11 @@ def test_the_usual_window_has_two_graphs_and_eight_rows() -> None:
     assert heights.timeline >= 32 + 8 * 26
 
 
+def test_graphs_of_an_incident_get_the_height_of_a_large_window() -> None:
+    measures = measures_for(1_920)
+    assert share_height(820, 2, measures, is_incident=True).timeline < 8 * measures.row
+
+
 async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApplication) -> None:
     async with staged(qapp, STATES["nine"], DARK, (960, 540)) as stage:  # it waits until nothing is painted any more
         assert len(stage.window.panels.nodes.tiles) == 9

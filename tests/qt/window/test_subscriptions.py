@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.series import SeriesKey
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.subscriptions import traffic_text
@@ -45,6 +46,17 @@ def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot,
     assert (live.monitor.topics, popover.isVisible()) == (ALL_TOPICS, True)
     QTest.keyClick(popover, Qt.Key.Key_Escape)
     assert not popover.isVisible()
+
+
+@pytest.mark.parametrize("by_keyboard", [False, True])
+def test_first_switch_has_a_focus_ring_only_for_the_keyboard(qtbot: QtBot, live: Story, by_keyboard: bool) -> None:
+    header = header_of(qtbot, view_of(live))
+    header.setAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange, by_keyboard)
+    header.subscriptions.click()
+    switch = header.subscriptions.popover.switches[Topic.STATUS]
+    qtbot.waitUntil(switch.hasFocus)
+    assert (switch.grab().toImage().pixelColor(1, switch.height() // 2) == theme_of(switch).accent) is by_keyboard
+    header.subscriptions.popover.close()
 
 
 def test_etcd_has_no_subscriptions(qtbot: QtBot, story: Story) -> None:

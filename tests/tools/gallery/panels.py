@@ -48,6 +48,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
+from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
 from helios_desktop.qt.window.wall import WallDisplay
 from tests.qt.connect.checks import add_results
 from tests.qt.scene import NS
@@ -63,6 +64,9 @@ WHOLE: Final = frozenset({"live", "down", "no-quorum", "stale", "replay", "demo"
 ALL: Final = frozenset(STATES) - {"demo"}
 SOME: Final = frozenset({"live", "long", "large", "scripts", "replay"})
 """Where a state makes no other difference than by its names and times."""
+
+WITH_PAST: Final = frozenset({"live", "long", "large", "scripts", "nine"})
+"""Those with an incident that is over."""
 
 Find = Callable[[Stage], Awaitable[QWidget]]
 
@@ -281,7 +285,8 @@ SHOWN: Final = (
     Panel(PANELS, "More graphs", GraphList, _of(lambda stage: stage.window.panels.graph_list)),
     Panel(PANELS, "Timeline", TimelinePanel, _of(lambda stage: stage.window.panels.timeline)),
     Panel(PANELS, "Why?", SidePanel, _why, ALL - {"empty"}),
-    Panel(FRAME, "Past incident", MainWindow, _past_incident(_sized(1366, 768)), frozenset({"live"})),
+    Panel(FRAME, "Past incident", MainWindow, _past_incident(_sized(1366, 768)), WITH_PAST),
+    Panel(FRAME, "Past incident in 960 × 540", MainWindow, _past_incident(_sized(960, 540)), WITH_PAST),
     Panel(
         PANELS,
         "Title of a past incident",
@@ -293,6 +298,13 @@ SHOWN: Final = (
     Panel(PANELS, "Event", SidePanel, _side("inspector"), ALL - {"empty"}),
     Panel(PANELS, "Faults", SidePanel, _side("demo"), frozenset({"demo"})),
     Panel(POPOVERS, "Alerts", AlertList, _alerts, frozenset({"live", "no-quorum"})),
+    Panel(
+        POPOVERS,
+        "Subscriptions",
+        SubscriptionsPopover,
+        _opened("subscriptions.show", SubscriptionsPopover),
+        frozenset({"live", "nine", "stale", "turned-off"}),
+    ),
     Panel(POPOVERS, "Search", Palette, _palette, SOME | {"empty"}),
     Panel(DIALOGS, "Connect", ConnectDialog, _opened("cluster.connect", ConnectDialog), frozenset({"empty"})),
     *(

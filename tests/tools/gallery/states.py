@@ -15,6 +15,7 @@ from tests.tools.gallery.clusters import GalleryCluster, elected
 THREE: Final = ("node1", "node2", "node3")
 NINE: Final = tuple(f"node{number}" for number in range(1, 10))
 LONG: Final = tuple(f"raft-storage-{number:02}.eu-central-1b.prod.example-company.internal" for number in range(1, 4))
+EC2: Final = tuple(f"ip-10-0-{host}.eu-west-1.compute.internal" for host in ("12-214", "13-87", "11-35"))
 FIFTY: Final = tuple(f"raft-{number}-of-the-ledger-in-the-second-availability-z" for number in range(1, 4))
 SCRIPTS: Final = ("κόμβος-Α", "узел-Щука", "节点三", "ノード四", "צומת־5")
 """Greek and Cyrillic are in the bundled faces; the others come from the system, where it has them."""
