@@ -6,7 +6,7 @@ from typing import Any, Final, NamedTuple
 
 from PySide6.QtCore import QAbstractTableModel, QModelIndex, QPoint, QPointF, QRectF, Qt
 from PySide6.QtGui import QCursor, QGuiApplication, QKeySequence, QPainter, QPixmap, QShortcut
-from PySide6.QtWidgets import QHeaderView, QMenu, QPushButton, QWidget
+from PySide6.QtWidgets import QMenu, QPushButton, QWidget
 
 from helios_desktop.core.export.csv_columns import table_line
 from helios_desktop.core.model.formatting import (
@@ -94,11 +94,14 @@ class ValuesDialog(FramedDialog):
         super().__init__("Values", parent, height=_VALUES_PX)
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         self.table = DialogTable(ValuesModel(cells, times), "Visible values, newest first")
-        self.table.horizontalHeader().setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
+
         close = QPushButton("Close")
         close.clicked.connect(self.close)
         self.body.addWidget(self.table)
         self.add_buttons(close)
+        # Once: the values do not change, and a column that fits itself is measured again at each step of the layout.
+        self.table.ensurePolished()
+        self.table.resizeColumnsToContents()
 
 
 class GraphActions:
