@@ -159,7 +159,7 @@ def _name_and_role(moment: Moment, member: MemberHealth, width: int) -> Content:
     symbol, word = _SYMBOLS.get(member.role, "●"), member.role.value
     colour = symbol_colour = ACCENT if member.role is Role.LEADER else QUIET
     if member.is_lost:
-        symbol, word, colour, symbol_colour = "✕", member.reachability.value, CRITICAL, CRITICAL
+        symbol, word, colour, symbol_colour = "✕", member.lost_text, CRITICAL, CRITICAL
     elif moment.has_problem(member):
         symbol, symbol_colour = "▲", WARNING
     name = left((moment.name_of(member.id, width), STRONG), width)
@@ -170,7 +170,7 @@ def _absence(moment: Moment, member: MemberHealth) -> str:
     """Return what replaces the values of a member that is lost, or about which nothing is known; otherwise ""."""
     node = moment.state.nodes[member.id]
     if member.is_lost:
-        cause = "Not taking part" if member.label.lower() in ("", member.reachability.value) else member.label
+        cause = "Not taking part" if member.label in ("", member.lost_text) else member.label
         return cause if member.since_ns is None else f"{cause} since {time_text(member.since_ns, None)}"
     if member.role is Role.UNKNOWN and (node.is_stale or not moment.is_live):
         return "No data" if node.reported_ns is None else f"No data for {age_text(moment.now_ns - node.reported_ns)}"

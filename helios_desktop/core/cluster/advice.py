@@ -63,9 +63,13 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     )
     arguments["period"] = _period(incident.since_ns, over_ns)
     host = "" if _is_loopback(values["host"]) else arguments.get("host", "")
+    words["pl"] = "s" * (len(nodes) > 1)
+    found = list(rule.advice if over_ns is None or rule.review is None else rule.review)
+    if over_ns is None and incident.is_probable and rule.doubt:
+        found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
     return [
         Step(step.what.format_map(words), step.why.format_map(words), _command(step.command, arguments, host))
-        for step in (rule.advice if over_ns is None or rule.review is None else rule.review)
+        for step in found
     ]
 
 

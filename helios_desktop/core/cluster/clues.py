@@ -36,7 +36,7 @@ def with_clues(incident: Incident, findings: Sequence[Finding], facts: Facts) ->
         incident,
         clues=_merged(incident, found, facts.now_ns),
         slow_s=incident.slow_s + is_slow,
-        unknown_s=incident.unknown_s + (writes is Writes.UNKNOWN),
+        unknown_s=incident.unknown_s + (writes in (Writes.UNKNOWN, Writes.IDLE)),
         saw_outage=incident.saw_outage or writes is Writes.STOPPED,
     )
 

@@ -89,6 +89,11 @@ class MemberHealth(Struct, frozen=True, gc=False):
         """Whether it takes no part in the cluster."""
         return self.reachability in LOST
 
+    @property
+    def lost_text(self) -> str:
+        """One word for a lost member. One that is known to be stopped is not merely unreachable."""
+        return self.label if self.label == "Stopped" else self.reachability.value.capitalize()
+
 
 class Finding(Struct, frozen=True, gc=False, kw_only=True):
     """What a rule has found. The rule sets the fields up to `clues`; `Rule.find` adds the others.

@@ -8,6 +8,7 @@ from helios_desktop.core.cluster.health import Finding, Health, Reachability
 from helios_desktop.core.cluster.losses import SETTLED_NS
 from helios_desktop.core.cluster.replication import SLOW_MS
 from helios_desktop.core.cluster.state import LeadershipSpan, ObserverState
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 
@@ -35,10 +36,22 @@ def _has_run_since(facts: Facts, node: str, since_ns: int) -> ObserverState | No
     return observer if started.at_ns >= opened_ns and started.value < since_ns - NS else None
 
 
+def is_stop_refuted(facts: Facts, incident: Incident) -> bool:
+    """Return whether the members that seemed to be stopped are back with the uptime of their old processes.
+
+    A gateway reports the same error for a node that is stopped and for one that does not respond to it.
+    """
+    if incident.cause != "stopped" or incident.back_ns is None:
+        return False
+    observers = [_has_run_since(facts, node, incident.since_ns) for node in incident.nodes]
+    starts = [None if one is None else one.report.started_ns for one in observers]
+    return all(start is not None and start.at_ns >= incident.back_ns - 2 * NS for start in starts)
+
+
 def _returned(facts: Facts) -> Iterator[tuple[str, str, int, str]]:
-    """Yield the cause for each member that was unreachable, and is back without a restart."""
+    """Yield the cause for each member that was unreachable or seemed stopped, and is back without a restart."""
     for incident in facts.state.open_incidents:
-        for node in incident.nodes if incident.cause == "unreachable" else ():
+        for node in incident.nodes if incident.cause == "unreachable" or is_stop_refuted(facts, incident) else ():
             observer = _has_run_since(facts, node, incident.since_ns)
             if observer is None:
                 continue

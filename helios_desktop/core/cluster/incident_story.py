@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import Zone, age_text, minute_text, time_text
-from helios_desktop.core.model.incident import Clue, Ending, Incident, Outage
+from helios_desktop.core.model.incident import NOTICEABLE_S, Clue, Ending, Incident, Outage
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import as_sentence, in_past_tense, members_text, plural
 from helios_desktop.core.model.timestamps import NS
@@ -23,8 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 MIN_RANGE_NS: Final = 60 * NS
 MAX_MARKS: Final = 6
 MAX_EVIDENCE: Final = 4
-NOTICEABLE_S: Final = 3
-"""A shorter time is within the uncertainty of the reports, and marks that are closer cover each other."""
+
 _LATER_NS: Final = 8 * NS
 _COMMITS: Final = "commit_rate"
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
@@ -120,7 +119,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     """
     lasting = next((one for one in state.open_incidents if one.key == incident.key), None)
     incident = lasting if lasting is not None and incident.until_ns is None else incident
-    since_ns, over_ns = incident.since_ns, incident.until_ns or incident.back_ns
+    since_ns, over_ns = incident.since_ns, incident.over_ns
     is_lasting = incident is lasting and over_ns is None
     until_ns = max(since_ns, over_ns or (state.now_ns if is_lasting else last_ns or since_ns))
     margin_ns = max(until_ns - since_ns, (MIN_RANGE_NS - (until_ns - since_ns)) // 2)
@@ -175,7 +174,7 @@ def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
         return f"for up to {length}"
     if not (is_end_known and incident.is_begin_seen):
         return f"for at least {length}"
-    if incident.is_planned and "{duration}" not in incident.phrases[1] and (incident.until_ns or incident.back_ns):
+    if incident.is_planned and "{duration}" not in incident.phrases[1] and incident.over_ns:
         return f"within {length}"
     return f"for {length}" if incident.times == 1 else f"on and off for {length}"
 
@@ -235,12 +234,14 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
 
 
 def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statement:
-    outage, parts = incident.outage, []
+    outage, votes, parts = incident.outage, incident.votes, []
+    is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
         slow_ns = next((one.at_ns for one in incident.clues if one.cause == "slow_writes"), 0)
-        parts.append((slow_ns, f"slow for about {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
+        about = "about" if is_complete else "at least"
+        parts.append((slow_ns, f"slow for {about} {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
-        verb = "stopped" if outage.shortest_ns else "perhaps paused"
+        verb = outage.verb if outage.shortest_ns else "perhaps paused"
         where = "" if outage.is_proved else " on the members that responded"
         parts.append((outage.began_ns[1], f"{verb} for {outage.text}{where}"))
     elif incident.saw_outage:
@@ -248,14 +249,20 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
     if parts:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
         return Statement(what, "" if outage is None else _outage_note(outage, incident.outages, is_lasting=is_lasting))
+    if incident.cause == "stopped" and not incident.is_probable and votes is not None and not votes.left:
+        return Statement("Stopped while no member ran.")
     if not incident.wrote:
-        return Statement("Unknown.", f"No write {'has been' if is_lasting else 'was'} seen in this time.")
+        return Statement("Unknown.", f"No write {'has been' if is_lasting else 'was'} seen in this time." * is_complete)
+    return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
+
+
+def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: bool) -> Statement:
     if incident.unknown_s >= NOTICEABLE_S:
-        return Statement(
-            f"Unknown for about {age_text(incident.unknown_s * NS)}.", "Otherwise no interruption was seen."
-        )
-    more = "A short pause during the election can be missed." * any(one.kind == ELECTED_CLUE for one in incident.clues)
-    return Statement("Writes have continued so far." if is_lasting else "Writes continued.", more)
+        what = f"Unknown for {'about' if is_complete else 'at least'} {age_text(incident.unknown_s * NS)}."
+        return Statement(what, "Otherwise no interruption was seen.")
+    if incident.new_leader or any(one.kind == ELECTED_CLUE for one in incident.clues):
+        return Statement("No interruption was seen.", "A short pause during the election can be missed.")
+    return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
 
 
 def _outage_note(outage: Outage, count: int, *, is_lasting: bool) -> str:
@@ -265,7 +272,9 @@ def _outage_note(outage: Outage, count: int, *, is_lasting: bool) -> str:
         return "They have not recovered yet." if is_lasting else ""
     if count > 1:
         return f"That was the longest of {count} interruptions."
-    if not outage.is_leaderless:
+    if outage.is_refused:
+        return "The graph counts refused writes as commits."
+    if not outage.is_leaderless or outage.had_leader:
         return ""
     return "The cluster had no leader." if outage.shortest_ns else "The election fell between two reports."
 
@@ -279,7 +288,7 @@ def _later_cause_ns(incident: Incident) -> int | None:
 
 
 def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[TimelineMark, ...]:
-    since_ns, outage, over_ns = incident.since_ns, incident.outage, incident.until_ns or incident.back_ns
+    since_ns, outage, over_ns = incident.since_ns, incident.outage, incident.over_ns
 
     def mark(at_ns: int, template: str) -> TimelineMark:
         return TimelineMark(at_ns, _capitalized(template.format_map(_words(incident)), incident))
@@ -314,8 +323,12 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
 
     def is_shown(clue: Clue) -> bool:
         if clue.cause == incident.cause:
+            if incident.nodes and clue.node not in ("", *incident.nodes):
+                return False  # about a member that was suspected at first
             # Without a message, a note only repeats the title.
             return clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
+        if clue.cause == "stopped" and incident.cause in ("frozen", "partitioned"):
+            return False  # that turned out to be wrong
         if clue.kind == LOST_CLUE and any(
             (one.kind, one.node) == ("stopped:reported", clue.node) for one in incident.clues
         ):
@@ -353,4 +366,6 @@ def _graphs(incident: Incident, rule: Rule | None) -> tuple[str, ...]:
     if rule is not None:
         declared = [one.key if isinstance(one, Graph) else one for one in rule.graphs]
         keys = [key for key in declared if key in keys] or declared
+    if not keys and any(one.kind == ELECTED_CLUE for one in incident.clues):
+        keys = ["term"]
     return (*(key for key in keys if key != _COMMITS), _COMMITS)

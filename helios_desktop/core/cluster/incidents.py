@@ -13,13 +13,14 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.clues import LOST_CLUE, with_clues
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
+from helios_desktop.core.cluster.hindsight import is_stop_refuted
 from helios_desktop.core.cluster.inferred_events import inferred
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Ending, Incident
+from helios_desktop.core.model.incident import NOTICEABLE_S, Ending, Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 
@@ -87,7 +88,12 @@ def _first_type(incident: Incident) -> str:
 
 
 def _gist(incident: Incident) -> tuple[object, ...]:
-    return incident.cause, incident.nodes, incident.severity, incident.is_probable, incident.new_leader
+    """Return what needs an event when it changes. If recording stops, the last event is all that is known."""
+    is_slow = incident.slow_s >= NOTICEABLE_S
+    is_disturbed = incident.outage is not None or incident.saw_outage or incident.unknown_s >= NOTICEABLE_S
+    writes = is_slow, is_disturbed and incident.wrote  # either ends "Writes continued"
+    what = incident.cause, incident.nodes, incident.severity, incident.is_probable, incident.new_leader
+    return *what, writes, incident.back_ns is None
 
 
 def _scope(cause: str) -> Scope:
@@ -265,7 +271,7 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     can_write = is_condition or incident.outage is None or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
     if not (facts.evidence.valid and can_write and all(rule.can_see(facts, node) for node in nodes)):
         return incident
-    back_ns = incident.back_ns or state.now_ns
+    back_ns = incident.back_ns or max(state.now_ns - rule.lingers_ns, incident.since_ns)
     if any(one.kind == "restarted" and one.node in nodes and one.after_ns > back_ns for one in state.changes):
         back_ns = state.now_ns  # it was down again, too briefly to be seen
     has_restarted = any(
@@ -274,12 +280,12 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     settle_s = _SETTLE_S[min(incident.times, len(_SETTLE_S)) - 1]
     if incident.times == 1 and is_condition:
         settle_s = _CONDITION_SETTLE_S
-    if findings or state.now_ns - back_ns < settle_s * NS or _awaits_uptime(incident, back_ns, facts):
+    if findings or state.now_ns - back_ns < settle_s * NS + rule.lingers_ns or _awaits_uptime(incident, back_ns, facts):
         return replace(incident, back_ns=back_ns)
     ending = Ending.RESTARTED if has_restarted and not is_condition else Ending.RECOVERED
     if rule.is_permanent:
         ending = Ending.EXPIRED
-    return replace(incident, until_ns=max(back_ns - rule.lingers_ns, incident.since_ns), back_ns=None, ending=ending)
+    return replace(incident, until_ns=max(back_ns, incident.since_ns), back_ns=None, ending=ending)
 
 
 def _is_lasting(incident: Incident, findings: Sequence[Finding], facts: Facts) -> bool:
@@ -297,7 +303,7 @@ def _is_lasting(incident: Incident, findings: Sequence[Finding], facts: Facts) -
 
 def _awaits_uptime(incident: Incident, back_ns: int, facts: Facts) -> bool:
     """Return whether the next report of a member may show that its process was restarted."""
-    is_vague = incident.is_probable or _rank(incident.cause) == _UNEXPLAINED_RANK
+    is_vague = incident.is_probable or _rank(incident.cause) == _UNEXPLAINED_RANK or incident.cause == "stopped"
     observers = [facts.evidence.observers.get(node) for node in incident.nodes]
     starts = [one.report.started_ns for one in observers if one is not None]
     is_awaited = any(start is not None and start.at_ns < back_ns - 2 * NS for start in starts)
@@ -342,9 +348,9 @@ def _with_cause(incident: Incident, findings: Sequence[Finding], facts: Facts) -
 
 def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
     rank, old_rank = _rank(finding.cause), _rank(incident.cause)
-    if finding.cause == incident.cause:
-        return True
     is_guess = finding.is_probable and finding.level is Health.HEALTHY
+    if finding.cause == incident.cause or (is_guess and is_stop_refuted(facts, incident)):
+        return True
     if is_guess and incident.cause in RULES and RULES[incident.cause].disturbs:
         return False  # what was measured explains more
     if rank < old_rank:

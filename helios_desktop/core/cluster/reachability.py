@@ -90,7 +90,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
         if (
             is_fresh
             and (contact.contact_ns or 0) >= _gone_since_ns(node, evidence)
-            and _is_steady(node, witness, evidence, leadership)
+            and _is_steady(node, witness, contact, evidence, leadership)
         ):
             role = Role.FOLLOWER if valid is None and witness == leadership.leader else role
             return _member(node, Reachability.REACHABLE, f"responds to {witness}", contact.observation, role)
@@ -99,11 +99,13 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
     return _silent_member(node, evidence, leadership)
 
 
-def _is_steady(node: str, witness: str, evidence: Evidence, leadership: Leadership) -> bool:
+def _is_steady(node: str, witness: str, contact: PeerContact, evidence: Evidence, leadership: Leadership) -> bool:
     """Return False if the messages of a member can be its last ones, or those of a process that ends again at once."""
-    if not evidence.capabilities.is_own_process:
-        return not evidence.has_no_leader(node)
     status, before = evidence.status(node), evidence.state.health.members.get(node)
+    if not evidence.capabilities.is_own_process:
+        # A process knows no leader when it starts, and its next status comes seconds after it has found one.
+        has_joined = status is not None and status.role is Role.FOLLOWER and (contact.contact_ns or 0) > status.at_ns
+        return (has_joined and witness == leadership.leader) or not evidence.has_no_leader(node)
     if status is not None:
         return bool(status.has_leader) and status.term == leadership.term
     return not (before is not None and before.is_lost and evidence.missing_links(witness))

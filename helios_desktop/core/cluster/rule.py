@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
+from helios_desktop.core.cluster.round_trips import find_intervals
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import as_sentence, members_text
@@ -32,10 +33,10 @@ class Scope(Enum):
 class Step(NamedTuple):
     """One step of advice. It must be safe even if the diagnosis is wrong.
 
-    All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}` and `{at}`. A command
-    can also contain the names in `Capabilities.programs`, and is left out if the source lacks one of them. `{period}`
-    is the options of journalctl for the time of the incident, `{other_id}` the id of a healthy follower.
-    After `ON_HOST`, a command runs on the member's machine.
+    All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}`, `{at}`, and `{pl}`
+    for a plural. A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
+    one of them. `{period}` is the options of journalctl for the time of the incident, `{other_id}` the id of a healthy
+    follower. After `ON_HOST`, a command runs on the member's machine.
     """
 
     what: str
@@ -75,12 +76,19 @@ def is_measured(facts: Facts, node: str) -> bool:
     return takes_part(facts, node) and bool(facts.evidence.measurements(node))
 
 
+def has_round_trips(facts: Facts, node: str) -> bool:
+    """Return whether the member takes part, and the leader has reported its requests to it several times."""
+    leader = facts.leadership.leader
+    links = find_intervals(facts.evidence, leader, facts.members)
+    return takes_part(facts, node) and any(len(found) > 1 for peer, found in links.items() if node in (peer, leader))
+
+
 @dataclass(frozen=True, kw_only=True)
 class Rule:
     """A rule. Its name, which is the cause of its incidents, is that of its file.
 
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
-    members: `{is}`, `{was}`, `{has}`, `{its}`, `{s}` after a verb and `{es}` after a noun.
+    members: `{is}`, `{was}`, `{has}`, `{its}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, and `{where}`.
 
     rank:       of two findings, the one with the lower rank explains more
     label:      a few words for the tile of a member
@@ -88,6 +96,7 @@ class Rule:
     why:        how it affects the cluster, as a clause in the present tense. `{who}` is the role of its members
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
+    doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
     graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
     can_see:    whether the present reports of a member would show it. Without that, an incident is not resolved
     is_planned: it looks like maintenance: a calm line, without an alert
@@ -109,6 +118,7 @@ class Rule:
     ends: str
     advice: Sequence[Step]
     review: Sequence[Step] | None
+    doubt: str = ""
     graphs: Sequence[Graph | str] = ()
     can_see: Callable[[Facts, str], bool] = takes_part
     is_planned: bool = False
@@ -169,5 +179,7 @@ def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> d
         "has": "has" if is_one else "have",
         "its": "its" if is_one else "their",
         "s": "s" * is_one,
+        "pl": "" if is_one else "s",
+        "where": f"on {members_text(nodes)}" if nodes else "between members",
         "es": "" if is_one else "es",
     }

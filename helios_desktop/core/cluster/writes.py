@@ -16,6 +16,13 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.evidence import Evidence
 from helios_desktop.core.cluster.health import MemberHealth, Writes
 from helios_desktop.core.cluster.leadership import Leadership, is_reported_stopped
+from helios_desktop.core.cluster.round_trips import (
+    Interval,
+    failed_share,
+    find_intervals,
+    lossy_intervals,
+    slow_intervals,
+)
 from helios_desktop.core.cluster.state import MAX_SPANS, ObserverState, Rise, WriteHistory
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Outage
@@ -40,6 +47,7 @@ _REQUEST_TIMEOUT_NS: Final = 8 * NS
 _MIN_BACKLOG: Final = 5
 """Fewer entries are only in flight."""
 _MIN_WAITING: Final = 3
+_MOSTLY: Final = 0.5
 SLOW_WAIT_S: Final = 0.5
 SLOW_SYNC_MS: Final = 250.0
 STARVED_MS: Final = 125.0
@@ -51,6 +59,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     blocked:         the members that can apply no write, each with a phrase such as `has no leader`
     is_blocked_here: all members that respond are blocked, but the others could form a quorum
     troubled:        the members that take part, but whose clients' writes wait or fail
+    is_refused:      they are stopped because an alarm refuses them
     """
 
     writes: Writes = Writes.UNKNOWN
@@ -58,6 +67,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     blocked: Mapping[str, str] = MappingProxyType({})
     is_blocked_here: bool = False
     troubled: tuple[str, ...] = ()
+    is_refused: bool = False
 
 
 def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
@@ -228,6 +238,8 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     is_calm = is_led and not blocked.keys() & active
     if quiet_ns <= period_ns * bool(is_led) + 2 * NS:
         troubled = _find_troubled(evidence, leadership, [node for node in active if node in evidence.voters], blocked)
+        if not troubled and leadership.leader and _is_majority_late(evidence, leadership.leader, members):
+            troubled = (leadership.leader,)
         if troubled:
             return WriteVerdict(Writes.SLOW, "Writes are slow.", blocked, troubled=troubled)
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
@@ -258,7 +270,7 @@ def _judge_stopped(
     stopped = WriteVerdict(Writes.STOPPED, "Writes are stopped.", blocked)
     latest = max(filter(None, map(evidence.status, evidence.valid)), key=lambda one: one.at_ns, default=None)
     if latest is not None and latest.alarms:
-        return replace(stopped, text="Writes are refused.")
+        return replace(stopped, text="Writes are refused.", is_refused=True)
     leader = leadership.leader or ""
     if leadership.gets_no_responses or (_is_stuck_leader(evidence, leader) and evidence.has_majority(leader)):
         return stopped
@@ -314,6 +326,18 @@ def _is_warming_up(evidence: Evidence) -> bool:
     return evidence.now_ns - min(one.steady_ns or 0 for one in evidence.valid.values()) < _WARM_UP_NS
 
 
+def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, MemberHealth]) -> bool:
+    """Return whether each write has to wait for a follower whose responses are slow or mostly missing."""
+
+    def is_late(intervals: Sequence[Interval]) -> bool:
+        is_slow = min((one.slow_ms for one in slow_intervals(intervals)), default=0) >= SLOW_SYNC_MS
+        return is_slow or failed_share(lossy_intervals(intervals)) >= _MOSTLY
+
+    links = find_intervals(evidence, leader, members)
+    late = sum(is_late(intervals) for peer, intervals in links.items() if peer in evidence.voters)
+    return bool(late) and evidence.lacks_quorum_without(late + sum(members[node].is_lost for node in evidence.voters))
+
+
 def _find_troubled(
     evidence: Evidence, leadership: Leadership, active: Sequence[str], blocked: Mapping[str, str]
 ) -> tuple[str, ...]:
@@ -351,6 +375,9 @@ def update_outages(
         statuses = filter(None, map(evidence.status, verdict.blocked or evidence.valid))
         lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
         outage = replace(outage, lasted_ns=lasted_ns, is_proved=not verdict.is_blocked_here)
+        if leadership.exists and outage.shortest_ns >= 2 * _STOPPED_NS and not outage.is_leaderless:
+            outage = replace(outage, had_leader=True)
+        outage = replace(outage, is_refused=outage.is_refused or verdict.is_refused)
     else:
         outage = _end_outage(outage, evidence, leadership, verdict)
     return (*outages[1 - MAX_SPANS :], replace(outage, is_leaderless=outage.is_leaderless or is_leaderless))

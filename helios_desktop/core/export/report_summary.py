@@ -208,8 +208,8 @@ def _incident_line(incident: Incident) -> Line:
     outage, more = incident.outage, ""
     if outage is not None and outage.ended_ns is None:
         more = as_sentence(outage.phrase)
-    elif outage is None and incident.wrote and not (incident.slow_s or incident.saw_outage):
-        more = "Writes continued."
+    elif outage is None and incident.cause != "slow_writes":
+        more = incident.writes_text
     signs = {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}
     sign = signs.get(incident.severity, "back" if incident.new_leader is None else "leader")
     return Line(incident.since_ns, sign, as_sentence(incident.summary(""), incident.node), more)

@@ -196,8 +196,8 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "incident_changed": EventType(
         Severity.NOTICE,
-        "More is known about an incident: its cause, its members or its severity changed, or it came back. "
-        "This replaces what was said about it before {at}.",
+        "More is known about an incident: its cause, members, severity or effect on writes changed, it seems to be "
+        "over, or it came back. This replaces what was said about it before {at}.",
     ),
     "incident_resolved": EventType(
         Severity.NOTICE,

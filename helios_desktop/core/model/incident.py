@@ -1,6 +1,7 @@
 """An incident: what happened, to which members, why, for how long, and whether it is over."""
 
 from enum import StrEnum
+from typing import Final
 
 from msgspec import Struct
 
@@ -9,6 +10,11 @@ from helios_desktop.core.model.formatting import duration_range_text, duration_t
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
+
+NOTICEABLE_S: Final = 3
+"""A shorter time is within the uncertainty of the reports."""
+_CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
+"""For the causes whose names do not fit after "probably"."""
 
 
 class Outage(Struct, frozen=True, gc=False):
@@ -20,6 +26,8 @@ class Outage(Struct, frozen=True, gc=False):
     is_leaderless: there was no leader. Otherwise there was one, which committed nothing
     is_proved:     False if it is only known for the members that responded, while the others could form a quorum
     is_begin_seen: False if it may have begun before `began_ns`, when the monitor could not see the cluster
+    had_leader:    there was a leader for seconds of it, even if it ended with an election
+    is_refused:    an alarm refused the writes. They are still committed to the log, but not applied
     """
 
     began_ns: tuple[int, int]
@@ -28,6 +36,20 @@ class Outage(Struct, frozen=True, gc=False):
     is_leaderless: bool = False
     is_proved: bool = True
     is_begin_seen: bool = True
+    had_leader: bool = False
+    is_refused: bool = False
+
+    @property
+    def label(self) -> str:
+        """What was wrong, in a few words: `no leader`, `no writes` or `writes refused`."""
+        if self.is_refused:
+            return "writes refused"
+        return "no leader" if self.is_leaderless and not self.had_leader else "no writes"
+
+    @property
+    def verb(self) -> str:
+        """What happened to writes: `stopped` or `refused`."""
+        return "refused" if self.is_refused else "stopped"
 
     @property
     def shortest_ns(self) -> int:
@@ -56,8 +78,9 @@ class Outage(Struct, frozen=True, gc=False):
         if not self.is_proved:
             return f"the members that responded could not write for {self.text}"
         if self.ended_ns is None:
-            return f"writes have been stopped for {self.text}"
-        return f"writes {'were stopped' if self.shortest_ns else 'may have paused'} for {self.text}"
+            return f"writes have been {self.verb} for {self.text}"
+        what = f"were {self.verb}" if self.shortest_ns else "may have paused"
+        return f"writes {what} for {self.text}"
 
 
 class Ending(StrEnum):
@@ -167,9 +190,24 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return self.nodes[0] if self.nodes else ""
 
     @property
+    def over_ns(self) -> int | None:
+        """When it was over, or since when it has seemed to be; None while it lasts."""
+        return self.until_ns or self.back_ns
+
+    @property
+    def writes_text(self) -> str:
+        """What it meant for writes apart from its own outage, as a sentence; "" if that is unknown."""
+        if self.saw_outage and self.outage is None:
+            return "Writes were stopped at times."
+        if self.slow_s >= NOTICEABLE_S:
+            return "Writes were slow."
+        is_proved = self.wrote and self.outage is None and self.unknown_s < NOTICEABLE_S and self.new_leader is None
+        return "Writes continued." if is_proved else ""
+
+    @property
     def cause_text(self) -> str:
         """The cause in a few words, such as `probably frozen`."""
-        cause = self.cause.replace("_", " ")
+        cause = _CAUSE_WORDS.get(self.cause) or self.cause.replace("_", " ")
         return f"probably {cause}" if self.is_probable else cause
 
     @property
@@ -189,7 +227,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         parts = [self.phrases[is_over].replace("{duration}", duration)]
         if self.ending is Ending.REMOVED:
             parts[0] += ", until it was removed" if len(self.nodes) == 1 else ", until they were removed"
-        if self.new_leader is not None:
+        if self.new_leader not in (None, *self.nodes):
             parts.append(f"{self.new_leader} took over")
         if self.outage is not None and self.outage.ended_ns is not None:
             parts.append(self.outage.phrase + (f" (the longest of {self.outages})" if self.outages > 1 else ""))

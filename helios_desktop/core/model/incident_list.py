@@ -30,7 +30,7 @@ class IncidentRow(Struct, frozen=True):
     @property
     def duration_ns(self) -> int:
         """How long it lasted, at least."""
-        until_ns = self.last_ns if self.incident.until_ns is None else self.incident.until_ns
+        until_ns = self.incident.over_ns or self.last_ns
         return max(0, until_ns - self.incident.since_ns)
 
 

@@ -31,6 +31,7 @@ T = TypeVar("T")
 
 KEPT_STATUSES: Final = 8
 KEPT_MEASUREMENTS: Final = 16
+KEPT_COUNTS: Final = 9
 RESTART_TOLERANCE_NS: Final = 1_500_000_000
 """Uptimes are rounded to seconds, so a smaller step back means nothing."""
 
@@ -171,17 +172,29 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
         return max(0, self.commit_index - self.applied_index)
 
 
+class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
+    """The requests of a member to one peer since its start, as reported at `at_ns`, and two of their round trips."""
+
+    at_ns: int
+    answered: BoundedInt
+    failed: BoundedInt
+    last_ms: float
+    fastest_ms: float
+
+
 class Contact(Struct, frozen=True, gc=False, omit_defaults=True):
     """What a member reports about the messages from a peer from which it expects some.
 
     contact_ns:   a message arrived at this time or later; None if none is known
     quiet_ns:   none has arrived since this time; None if that is unknown
     is_failing: its requests fail, although it is unknown since when
+    counts:     from a leader: the last `KEPT_COUNTS` reports without a gap, oldest first
     """
 
     contact_ns: int | None = None
     quiet_ns: int | None = None
     is_failing: bool = False
+    counts: tuple[RequestCounts, ...] = ()
 
 
 class DiskWrites(Struct, frozen=True, gc=False):

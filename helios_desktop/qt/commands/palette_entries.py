@@ -168,7 +168,7 @@ def node_entries(
         member = members.get(name) or MemberHealth(name)
         role, symbol = "" if member.role is Role.UNKNOWN else role_word(member.role), ROLE_SYMBOLS[member.role]
         if member.is_lost:
-            role, symbol = member.reachability.value.capitalize(), "cross"
+            role, symbol = member.lost_text, "cross"
         short = short_names(source.state.members).of(name)
         words = _NODE_SYNONYMS if short == name else f"{name} {_NODE_SYNONYMS}"
         yield PaletteEntry(f"node.{name}", short, "Nodes", partial(go_to, name), role, synonyms=words, symbol=symbol)

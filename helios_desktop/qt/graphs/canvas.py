@@ -180,8 +180,6 @@ class GraphCanvas(QWidget):
 
         It lasts until the next call, also through the jumps of a replay.
         """
-        if focus is not None and tuple(focus.keys) == (COMMIT_RATE,):
-            focus = focus._replace(keys=(self.selection.latency, COMMIT_RATE))  # it has a line per member
         had_range, self.focus = self.focus and self.focus.range_ns, focus
         if had_range or (focus and focus.range_ns):
             self._select_focus()
@@ -398,8 +396,9 @@ class GraphCanvas(QWidget):
             now_ns = max(self._drawn_ns, periods[-1].until_ns)
             since_ns, outage = focus.incident.since_ns, focus.incident.outage
             since_ns = since_ns if outage is None else min(since_ns, outage.began_ns[0])
-            studied = since_ns / NS, (focus.incident.until_ns or now_ns) / NS
-            return VisibleData(periods, self.scale, now_ns, view.state, studied=studied, pointed_ns=self.pointed_ns)
+            studied = since_ns / NS, (focus.incident.over_ns or now_ns) / NS
+            data = VisibleData(periods, self.scale, now_ns, view.state, studied=studied, pointed_ns=self.pointed_ns)
+            return data._replace(affected=focus.incident.nodes)
         stopped = "no leader" if view.health.has_leader is False else "writes stopped"
         return VisibleData(
             periods,

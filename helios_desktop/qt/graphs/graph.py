@@ -63,6 +63,7 @@ class VisibleData(NamedTuple):
     pointed_ns: the time under the pointer, None if there is none
     node:       show only the lines of this node
     blind_ns:   since when no server has reported anything, None if one does
+    affected:   the members of the studied incident. Its extreme is theirs, and names no other member
     """
 
     periods: Sequence[Period]
@@ -74,6 +75,7 @@ class VisibleData(NamedTuple):
     pointed_ns: int | None = None
     node: str | None = None
     blind_ns: int | None = None
+    affected: tuple[str, ...] = ()
 
     @property
     def end_s(self) -> float:
@@ -249,7 +251,10 @@ class GraphRow:
                 found.append((sign * float(values[at]), float(times_s[at]), one.line.name, median(usual)))
         if not found:
             return None
-        value, at_s, name, usual_value = max(found)
+        affected = self.data.affected
+        value, at_s, name, usual_value = max(found, key=lambda one: (one[2] in affected, one))
+        if affected and name not in affected and name in self.data.state.members:
+            name = ""
         value *= sign
         if self.definition.is_stepped:
             return GraphReading(text(value), f"from {text(usual_value)}" * (value != usual_value), name)

@@ -76,7 +76,7 @@ def outage_bands(state: ClusterState, since_ns: int, until_ns: int) -> Iterator[
         end_ns = until_ns if outage.ended_ns is None else min(outage.ended_ns, until_ns)
         if end_ns > max(outage.began_ns[0], since_ns):
             first_ns = min(outage.began_ns[1], end_ns)
-            what = ("no leader" if outage.is_leaderless else "no writes") + ("" if outage.is_proved else " seen")
+            what = outage.label + ("" if outage.is_proved else " seen")
             last_ns = min(max(outage.lasted_ns, first_ns), end_ns)
             yield OutageBand(outage.began_ns[0], first_ns, last_ns, end_ns, f"{what} for {outage.text}")
 

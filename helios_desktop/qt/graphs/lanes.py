@@ -147,7 +147,7 @@ class Lanes:
     def _paint_cause(self, painter: QPainter, look: Look, node: str) -> Iterator[Caption]:
         focus, theme, height = self._focus, look.theme, look.measures.lane
         if focus is not None and node in focus.nodes:
-            left, right = self._scale.clip(focus.since_ns), self._scale.clip(focus.until_ns or self._end_ns)
+            left, right = self._scale.clip(focus.since_ns), self._scale.clip(focus.over_ns or self._end_ns)
             fill, colour = {
                 "cross": (theme.no_leader, theme.critical_text),
                 "warning": (theme.warning_band, theme.warning_text),

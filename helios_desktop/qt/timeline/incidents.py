@@ -7,7 +7,6 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.incident_story import NOTICEABLE_S
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
@@ -140,14 +139,8 @@ def incident_entries(
             writes = state.health.writes_text
         else:
             # If recording stopped before its end, it lasted at least until then.
-            incident = replace(incident, until_ns=incident.until_ns or row.last_ns)
-            writes = "Writes continued." if incident.wrote and incident.outage is None else ""
-            if incident.saw_outage and incident.outage is None:
-                writes = "Writes were stopped at times."
-            elif incident.slow_s >= NOTICEABLE_S:
-                writes = "Writes were slow."
-            elif incident.unknown_s >= NOTICEABLE_S:
-                writes = ""
+            incident = replace(incident, until_ns=incident.over_ns or row.last_ns)
+            writes = incident.writes_text
         strong, outage = sentence_of_incident(incident)
         # A condition, such as a certificate that expires, lasts for days and causes none of the changes meanwhile.
         rule = RULES.get(incident.cause)
@@ -166,7 +159,7 @@ def incident_entries(
             incident=incident if is_lasting else row.incident,
             nodes=frozenset(node for node in (*incident.nodes, incident.new_leader) if node),
             is_lasting=is_lasting,
-            is_at_least=row.incident.until_ns is None and not is_lasting,
+            is_at_least=row.incident.over_ns is None and not is_lasting,
             has_duration=is_lasting or has_duration(incident),
             span_ns=None if is_condition else (incident.since_ns - _SLACK_NS, end_ns),
         )
@@ -175,7 +168,7 @@ def incident_entries(
 def _took_over(sentence: str, incident: Incident) -> tuple[str, str] | None:
     """Return `…; node2 took over` and `after 0.9 to 1.3 s.`, if the election was all that stopped writes."""
     outage = incident.outage
-    if outage is None or incident.new_leader is None or incident.outages > 1:
+    if outage is None or incident.new_leader in (None, *incident.nodes) or incident.outages > 1:
         return None
     is_short = 0 < outage.shortest_ns <= (outage.longest_ns or 0) <= _LONGEST_ELECTION_NS
     is_election = outage.is_leaderless and outage.is_proved and is_short

@@ -104,7 +104,7 @@ def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Ti
 def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Tile:
     node, role = state.nodes[member.id], _last_role(member, state)
     if member.is_lost:
-        word = member.reachability.value.capitalize()
+        word = member.lost_text
         cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
         since = f"{cause} {_since_text(member.since_ns, now_ns, times)}".strip()
         behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""

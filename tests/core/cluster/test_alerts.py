@@ -57,7 +57,7 @@ def test_node_that_is_back_before_its_incident_is_over_is_no_alert() -> None:
     cluster.scene.beat_with_contacts(but=())
     cluster.wait(40)
     types = [event.type for event in cluster.scene.events if event.type.startswith("incident")]
-    assert types == ["incident", "incident_resolved"]
+    assert types == ["incident", "incident_changed", "incident_resolved"]
     assert cluster.changed == []
 
 

@@ -18,7 +18,7 @@ from helios_desktop.core.model.timestamps import NS
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.declaration import EFFECTS
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
-from tests.tools.lab.truth import Truth
+from tests.tools.lab.truth import Truth, gaps
 from tests.tools.truth.faults import CAUSES
 from tests.tools.truth.run import ALL_GATEWAYS, Run, Scenario
 
@@ -105,9 +105,10 @@ def test_incident_that_is_over_needs_no_state() -> None:
 def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> None:
     _truth, (incident,), state = lab_incidents("peer-certificate-wrong")
     story = incident_story(incident, state, UTC)
-    assert (story.title, story.steps[0].what) == ("n1 is probably stopped", "Start n1.")
+    assert (story.title, story.steps[0].what[:18]) == ("n1 is probably stuck after a restart", "Read the log of n1")
     story = incident_story(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
-    assert (story.title, story.duration.split()) == ("n1 was probably stopped", ["for", "at", "least", "20", "s"])
+    assert story.title == "n1 was probably stuck after a restart"
+    assert story.duration.split() == ["for", "at", "least", "20", "s"]
     assert story.period.endswith("Its end was not recorded.")
 
 
@@ -130,3 +131,54 @@ def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
     story = incident_story(restart, state, UTC)
     assert story.duration.startswith("for up to ")
     assert story.marks[0].what == "n3 was last seen working"
+
+
+def recorded_stories(name: str) -> list[IncidentStory]:
+    """Return the stories as the window shows them in a recording: without what only the last state knows."""
+    _truth, incidents, state = lab_incidents(name)
+    return [incident_story(one, replace(state, open_incidents=()), UTC, state.now_ns) for one in incidents]
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -> None:
+    truth = lab_incidents(name)[0]
+    for story in recorded_stories(name):
+        since_s, until_s = ((at_ns - truth.zero_ns) / NS for at_ns in story.span_ns)
+        if any(end - begin > 1.4 and since_s < end and begin < until_s for begin, end in gaps(truth)[:-1]):
+            assert "Writes continued." not in (story.impact.what, story.incident.writes_text)
+
+
+def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() -> None:
+    _stop, disk = recorded_stories("killed-follower-and-slow-disk")
+    assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
+    assert disk.period.endswith("It seemed to be over when the recording stopped.")
+    assert disk.impact.what.startswith("Slow for about 3")
+
+
+@pytest.mark.parametrize(
+    ("name", "title", "impact"),
+    [
+        ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
+        ("quota-exceeded", "A full database blocked writes", "Refused for 39.9"),
+        ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
+        ("data-diverges", "Data differed on n1", ""),
+        ("single-killed", "n1 was stopped", "Stopped while no member ran."),
+        ("certificates-expire", "n1, n2 and n3 needed a new certificate", "Unknown for about 4"),
+    ],
+)
+def test_title_and_impact(name: str, title: str, impact: str) -> None:
+    story = recorded_stories(name)[-1]
+    assert story.title == title
+    assert story.impact.what.startswith(impact)
+
+
+def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None:
+    (story,) = recorded_stories("mtu-black-hole")
+    assert story.incident.outage is not None
+    assert story.incident.outage.label == "no writes"
+    assert "no leader" not in story.impact.more
+
+
+def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
+    shrank = next(one for one in recorded_stories("force-new-cluster")[0].marks if "shrank" in one.what)
+    assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns

@@ -470,7 +470,7 @@ async def certificates_expire(lab: Lab) -> None:
     await lab.repaired("the files are renewed")
 
 
-@fault(Expected(("certificate",), ("partitioned", "unreachable", "frozen"), ("stopped",)))
+@fault(Expected(("certificate",), ("not_ready", "partitioned", "unreachable", "frozen"), ("stopped",)))
 async def peer_certificate_wrong(lab: Lab) -> None:
     lab.has_tls = True
     await lab.build()

@@ -23,6 +23,8 @@ from helios_gateway.simulation.engine.faults import (
     Thaw,
     Transfer,
 )
+from helios_gateway.simulation.engine.history import RPC_TIMEOUT_S
+from tests.tools.truth.gateway import STATUS_PERIOD_S
 
 if TYPE_CHECKING:
     from tests.tools.truth.run import Run
@@ -118,7 +120,7 @@ def _delay(run: "Run", node: str, rng: random.Random) -> End:
     delay_ms, jitter_ms = rng.choice((30.0, 100.0, 250.0)), rng.choice((0.0, 50.0, 150.0))
     link = rng.choice((node, node, None))
     if link is None:
-        run.affected.add("")
+        run.affected.update(("", *run.cluster.members()))
     _inject(run, Slow(delay_ms, link, jitter_ms))
     run.truth.is_disturbed = True
     run.truth.extra_bound_s = 2 * (delay_ms + jitter_ms) / 1e3
@@ -126,8 +128,13 @@ def _delay(run: "Run", node: str, rng: random.Random) -> End:
 
 
 def _loss(run: "Run", node: str, rng: random.Random) -> End:
-    _inject(run, Lose(rng.uniform(0.05, 0.3), rng.choice((node, node, None))))
-    return lambda: _inject(run, Heal())
+    loss, link = rng.uniform(0.05, 0.3), rng.choice((node, node, None))
+    if link is None:
+        run.affected.update(("", *run.cluster.members()))
+    _inject(run, Lose(loss, link))
+    run.truth.is_disturbed = True
+    run.truth.extra_bound_s = RPC_TIMEOUT_S + STATUS_PERIOD_S  # a failure is counted late, and stays for a report
+    return lambda: _end_disturbance(run, Heal())
 
 
 def _slow_disk(run: "Run", node: str, rng: random.Random) -> End:
@@ -277,9 +284,9 @@ CAUSES: Final[dict[str, frozenset[str]]] = {
     "split": frozenset({"partitioned"}),
     "drop_sent": frozenset({"partitioned"}),
     "drop_received": frozenset({"partitioned"}),
-    "delay": frozenset({"slow_network", "slow_writes"}),
-    "loss": frozenset({"slow_network"}),
-    "slow_disk": frozenset({"slow_network", "slow_writes"}),
+    "delay": frozenset({"slow_replication", "slow_network", "slow_writes"}),
+    "loss": frozenset({"packet_loss", "slow_network", "slow_writes"}),
+    "slow_disk": frozenset({"slow_replication", "slow_network", "slow_writes"}),
     "transfer": frozenset({"leader_change"}),
     "same_id": frozenset({"duplicate_id"}),
 }

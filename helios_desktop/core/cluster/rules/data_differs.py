@@ -54,10 +54,10 @@ def _by_revisions(facts: Facts) -> Finding | None:
     (odd, most), (_second, fewer) = Counter(one for pair in pairs for one in pair).most_common(2)
     return Finding(
         nodes=(odd,) if most > fewer else (),
-        text=f"{node} has applied the same entries as {other}, but has {plural(count, 'revision')} less.",
+        text=f"{node} has applied the same entries as {other}, but its revision is lower by {count}.",
         level=Health.CRITICAL,
         evidence=reports[node].last_report,
-        detail=f"{node} is {plural(count, 'revision')} behind {other}",
+        detail=f"{node} {plural(count, 'revision')} behind {other}",
         value=count,
     )
 
@@ -105,10 +105,10 @@ RULE = Rule(
     scope=Scope.CONDITION,
     rank=3,
     label="Different data",
-    active="data differs between members",
-    resolved="data differed between members ({detail})",
+    active="data differs {where}",
+    resolved="data differed {where} ({detail})",
     why="the same request can get different results from different members",
-    begins="The difference appeared",
+    begins="The difference was found",
     ends="No difference was left",
     advice=(
         Step(

@@ -6,13 +6,18 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.rule import Rule, Step
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Clue
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     text = "No quorum agreed to the new member list. Writes that only the dropped members had are lost."
     for change in facts.state.changes:
         if change.kind == "dropped" and change.node in facts.members:
-            yield Finding(nodes=(change.node,), text=text, since_ns=change.at_ns, severity=Severity.CRITICAL)
+            # The members were mostly lost long before, which is when the incident began.
+            clues = (Clue(kind="forced_cluster", at_ns=change.at_ns, text=text),)
+            yield Finding(
+                nodes=(change.node,), text=text, since_ns=change.at_ns, severity=Severity.CRITICAL, clues=clues
+            )
 
 
 RULE = Rule(

@@ -4,6 +4,7 @@ A transfer and an election after a short pause or a few lost packets look the sa
 """
 
 from collections.abc import Iterator
+from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
@@ -12,14 +13,20 @@ from helios_desktop.core.cluster.rule import Rule, Scope, Step
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 
+_RECENT_NS: Final = 7 * NS
+
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    elected = find_elections(facts.state, facts.now_ns - 7 * NS)
+    elected = find_elections(facts.state, facts.now_ns - _RECENT_NS)
     earlier = [span for span in facts.state.leaderships[-20:] if elected and span.since_ns < elected[-1].since_ns]
     if earlier:
         old, new = earlier[-1].leader, elected[-1].leader
         detail = f"leadership moved from {old} to {new}" if old != new else f"{new} was elected again"
-        yield Finding(text=as_sentence(detail, new), level=Health.HEALTHY, since_ns=elected[-1].since_ns, detail=detail)
+        since_ns = elected[-1].since_ns
+        # What led to the election began with the pause of the writes.
+        if (paused_ns := facts.outage_since_ns) is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
+            since_ns = paused_ns
+        yield Finding(text=as_sentence(detail, new), level=Health.HEALTHY, since_ns=since_ns, detail=detail)
 
 
 RULE = Rule(

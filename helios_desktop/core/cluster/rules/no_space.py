@@ -17,9 +17,11 @@ def _find(facts: Facts) -> Iterator[Finding]:
     shares = {node: share for node, report in measured_members(facts) if (share := quota_share(report)) is not None}
     fullest = max(shares, key=shares.__getitem__, default=None)
     detail, text = "space alarm", f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
+    percent = None
     if fullest is not None and shares[fullest] >= NEARLY_FULL:
+        percent = float(round(100 * shares[fullest]))
         detail, text = "full database", f"The database of {fullest} is full: it has reached its quota."
-    clue = Clue(kind="no_space", text=text, message=alarm.observation)
+    clue = Clue(kind="no_space", text=text, message=alarm.observation, value=percent or 0)
     if detail == "space alarm" and alarm.value.node in shares:
         text += f" Its database uses only {with_unit(round(100 * shares[alarm.value.node]), '%')} of its quota now."
     yield Finding(
@@ -28,6 +30,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         evidence=alarm.observation,
         since_ns=alarm.at_ns,
         detail=detail,
+        value=percent,
         clues=(clue,),
     )
 
@@ -38,7 +41,7 @@ RULE = Rule(
     rank=5,
     label="No space",
     active="writes are refused ({detail})",
-    resolved="writes were refused ({detail})",
+    resolved="a {detail} blocked writes",
     why="an alarm blocks all requests but reading and deleting, until it is disarmed",
     begins="The alarm was raised",
     ends="The alarm was disarmed",
@@ -58,7 +61,7 @@ RULE = Rule(
     review=(
         Step(
             "Check how much space is left.",
-            "Otherwise the alarm comes back.",
+            "The alarm comes back when a database reaches its quota again.",
             "{etcdctl} endpoint status --cluster -w table",
         ),
         Step("Find out what filled the database,", "and whether its history is compacted regularly."),

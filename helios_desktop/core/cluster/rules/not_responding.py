@@ -30,7 +30,9 @@ RULE = Rule(
     ends="Responses came again",
     advice=(
         Step(
-            "Check the disk of {nodes}.", "A member that waits for it responds to no peer.", ON_HOST + "iostat -x 1 5"
+            "Check the disk{pl} of {nodes}.",
+            "A member that waits for it responds to no peer.",
+            ON_HOST + "iostat -x 1 5",
         ),
         Step("Check its network to {peers},", "in both directions, and also with large packets."),
     ),

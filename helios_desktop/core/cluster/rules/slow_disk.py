@@ -111,7 +111,7 @@ RULE = Rule(
     ends="Disk writes were back to normal",
     advice=(
         Step(
-            "Find out what else writes to the disk of {nodes}.",
+            "Find out what else writes to the disk{pl} of {nodes}.",
             "It needs a fast disk that it does not share, if possible an SSD.",
             ON_HOST + "pidstat -d 1 5",
         ),

@@ -40,7 +40,7 @@ RULE = Rule(
     ends="Responses were on time again",
     advice=(
         Step("Check the network between {host} and {peers}.", "Heartbeats came too late.", "ping -c 20 {host}"),
-        Step("Check the disk of {nodes}.", "A slow disk delays responses as well.", ON_HOST + "iostat -x 1 5"),
+        Step("Check the disk{pl} of {nodes}.", "A slow disk delays responses as well.", ON_HOST + "iostat -x 1 5"),
     ),
     review=(
         Step(

@@ -26,7 +26,7 @@ RULE = Rule(
     begins="Writes became slow",
     ends="They were fast again",
     advice=(
-        Step("Check the load and the disk of {nodes}.", "", ON_HOST + "iostat -x 1"),
+        Step("Check the load and the disk{pl} of {nodes}.", "", ON_HOST + "iostat -x 1"),
         Step("Look for slow requests in the log from {at} on."),
     ),
     review=(Step("Look for slow requests in the log of {node}.", command=ON_HOST + "journalctl -u {unit} {period}"),),

@@ -91,11 +91,7 @@ RULE = Rule(
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
     advice=(
-        Step(
-            "Start {nodes}.",
-            "If the process runs, a firewall rejects its connections.",
-            ON_HOST + "systemctl start {unit}",
-        ),
+        Step("Start {nodes}.", command=ON_HOST + "systemctl start {unit}"),
         Step(
             "Check the last lines of its log before {at},",
             "which show whether it was stopped or has crashed.",
@@ -106,6 +102,7 @@ RULE = Rule(
             command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
         ),
     ),
+    doubt="If the process runs, a firewall rejects its connections.",
     review=(
         Step(
             "Read the last lines of its log before {at},",

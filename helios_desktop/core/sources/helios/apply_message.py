@@ -19,10 +19,12 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
 from helios_desktop.core.model.report import (
+    KEPT_COUNTS,
     Contact,
     ListedMember,
     MemberReport,
     MemberStatus,
+    RequestCounts,
     Role,
     Sourced,
     role_of,
@@ -83,7 +85,7 @@ def apply_contacts(
     """
     if report.role is None or report.role.value not in _RPC_SENDERS:
         return report if report.contacts is None else replace(report, contacts=None)
-    contacts = {}
+    contacts, known = {}, {} if report.contacts is None else report.contacts.value
     for name, peer in peers.items():
         last_s = peer.last_contact_unix
         if last_s is None:
@@ -92,8 +94,23 @@ def apply_contacts(
             contacts[name] = Contact(quiet_ns=0)
         else:
             last_ns = min(max(0, last_s * NS - offset_ns), observation.received_ns)
-            contacts[name] = Contact(last_ns, last_ns)
+            counts = _with_counts(known[name].counts if name in known else (), peer, observation.received_ns)
+            contacts[name] = Contact(last_ns, last_ns, counts=counts)
     return replace(report, contacts=Sourced(contacts, observation))
+
+
+def _with_counts(known: tuple[RequestCounts, ...], peer: PeerLatency, now_ns: int) -> tuple[RequestCounts, ...]:
+    # The Go gateway counts errors only for all kinds of RPCs together (wire.md §3.5).
+    stats = peer.aggregated
+    if stats is None:
+        return ()
+    new = RequestCounts(now_ns, stats.count, stats.error_count or 0, stats.last_value_ms or 0.0, stats.min_value_ms)
+    last = known[-1] if known else None
+    if last is None or new.answered < last.answered or new.failed < last.failed:
+        return (new,)
+    if now_ns - last.at_ns < NS // 2:
+        return known
+    return (*known[1 - KEPT_COUNTS :], new) if now_ns - last.at_ns <= _RPC_LATENCY_VALID_NS else (new,)
 
 
 def apply_state_change(report: MemberReport, change: StateChange, observation: Observation) -> MemberReport:
