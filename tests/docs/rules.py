@@ -48,6 +48,6 @@ def _section(rule: Rule) -> str:
 
 def _steps(steps: Sequence[Step], words: Mapping[str, str]) -> Iterator[str]:
     for number, step in enumerate(steps, 1):
-        yield f"{number}. {step.what} {step.why}".format_map(words).rstrip()
+        yield f"{number}. {step.what} {step.why}".format_map(words | {"pl": ""}).rstrip()
         if step.command:
             yield f"   `{step.command.removeprefix(ON_HOST).format_map(words)}`"

@@ -17,7 +17,8 @@ from helios_desktop.core.model.timestamps import NS
 _TIMES_FASTEST: Final = 4
 _ALWAYS_SLOW_MS: Final = 350.0
 """A shorter round trip can be normal between continents. It only counts if the link has been much faster."""
-_LASTS_NS: Final = 5 * NS // 2
+LASTS_NS: Final = 5 * NS // 2
+"""Round trips are slow after this time, and requests work again after this time without a failure."""
 _MIN_LOSSY: Final = 4
 """A short cut has fewer intervals in which some requests work and some fail: those at its two ends."""
 
@@ -93,14 +94,14 @@ def _is_slow(round_trip_ms: float, fastest_ms: float) -> bool:
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the last intervals if their round trips have been slow for some time; otherwise none."""
     slow = list(takewhile(lambda one: one.slow_ms, reversed(intervals)))[::-1]
-    return slow if len(slow) > 1 and slow[-1].at_ns - slow[0].since_ns >= _LASTS_NS else ()
+    return slow if len(slow) > 1 and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
 
 
 def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the intervals with failures if requests keep failing while others work; otherwise none."""
     failing = [one for one in intervals if one.failed > 0]
     is_lossy = sum(one.answered > 0 for one in failing) >= _MIN_LOSSY
-    return failing if is_lossy and intervals[-1].at_ns - failing[-1].at_ns < _LASTS_NS else ()
+    return failing if is_lossy and intervals[-1].at_ns - failing[-1].at_ns < LASTS_NS else ()
 
 
 def failed_share(intervals: Sequence[Interval]) -> float:

@@ -4,7 +4,13 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
-from helios_desktop.core.cluster.round_trips import failed_share, find_intervals, find_trouble, lossy_intervals
+from helios_desktop.core.cluster.round_trips import (
+    LASTS_NS,
+    failed_share,
+    find_intervals,
+    find_trouble,
+    lossy_intervals,
+)
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step, has_round_trips
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.incident import Clue
@@ -56,5 +62,6 @@ RULE = Rule(
     ),
     can_see=has_round_trips,
     disturbs=True,
+    lingers_ns=LASTS_NS,
     is_about_network=True,
 )
