@@ -23,6 +23,7 @@ from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
@@ -73,11 +74,21 @@ async def print_incidents(
     """Run `monitor`, and write a line when an incident begins, changes or is over. Returns the exit code."""
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
 
+    printed: dict[str, tuple[str, Severity]] = {}
+
+    def is_news(event: Event, incident: Incident) -> bool:
+        """Return False for a change that its line would not show, or that the line of the end will."""
+        said = incident.sentence, incident.severity
+        if event.type == "incident_changed" and (incident.back_ns or printed.get(incident.subject) == said):
+            return False
+        printed[incident.subject] = said
+        return True
+
     def make_listener(output: Output) -> Listener:
         def listener(_observation: Observation, events: tuple[Event, ...]) -> None:
             for event in events:
                 incident = event.body
-                if isinstance(incident, Incident):
+                if isinstance(incident, Incident) and is_news(event, incident):
                     at_ns = event.at_ns if event.type == "incident_changed" else incident.until_ns or incident.since_ns
                     output.write(format_row(IncidentRow(event, event, incident, event.severity, at_ns, event.at_ns)))
 

@@ -77,7 +77,8 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     chart = page.one("div", class_="chart")
     assert [one.text for one in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
     assert len(chart.all("span", class_="number")) == len(section(page, "Timeline").all("li")) == 3
-    assert len(chart.one("div", class_="graph").all("div", class_="stop")) == 1
+    _term, commits = chart.all("div", class_="graph")
+    assert len(commits.all("div", class_="stop")) == 1
 
 
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

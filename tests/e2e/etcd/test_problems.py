@@ -134,7 +134,7 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
         assert "and replace n3:" in (await monitor.compare_data()).lines[-1]
         await until(lambda: ("data_differs", False) in causes(incidents))
         health = monitor.state.health
-        assert (health.level, health.headline) == (Health.CRITICAL, "Data differs between members")
+        assert (health.level, health.headline) == (Health.CRITICAL, "Data differs on n3")
         assert health.reasons[0].text.startswith("The data of n3 differs from that of n1 and n2 at revision ")
 
 

@@ -8,6 +8,7 @@ from itertools import count
 from pathlib import Path
 from unittest import mock
 
+import msgspec
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
 from PySide6.QtGui import QGuiApplication, QWheelEvent
@@ -597,6 +598,19 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"]
     assert "latency" not in panel.selection.titles
     assert not any("gateway" in one.definition.explanation + one.absence for one in panel.selection.graphs.values())
+
+
+async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
+    panel: GraphsPanel, view: ViewContext, tmp_path: Path
+) -> None:
+    view.show((await pictures.slow_disk(tmp_path)).monitor)
+    incident = next(mark.incident for mark, _marker in panel.marks if mark.incident.cause == "slow_disk")
+    other = next(node for node in view.state.members if node != incident.node)
+    about_other = msgspec.structs.replace(incident, nodes=(other,))
+    panel.show_incident(IncidentFocus(about_other, panel.visible_ns(), ("wal_fsync", "commit_rate")))
+    assert panel.graphs[0].reading.line == other
+    panel.show_incident(IncidentFocus(incident, panel.visible_ns(), ("commit_rate",)))
+    assert panel.shown_keys == ["commit_rate"]
 
 
 async def test_incident_shows_its_graphs_with_their_extremes(

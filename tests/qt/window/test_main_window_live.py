@@ -54,7 +54,7 @@ async def test_failover_and_lost_gateway_are_shown(
         panels.faults.click()
         panels.demo.nodes[first].click()
         await until(lambda: panels.demo.buttons["stop"].is_on)
-        await until(lambda: panels.nodes.tiles[first].tile.state == "Unreachable")
+        await until(lambda: panels.nodes.tiles[first].tile.state == "Stopped")
         await until(lambda: monitor.state.health.leader not in {None, first})
         panels.faults.click()
         await until(lambda: button.text() == f"Start {first}" and not panels.header.why.isHidden())

@@ -42,7 +42,7 @@ def test_leader_comes_first_and_has_no_time_if_its_election_was_not_seen(
     assert leader.text == "node1: Leader, Term 4, Lag 0, Uptime —, Last snapshot —"
 
 
-@pytest.mark.parametrize(("fault", "state"), [(Stop, "Unreachable"), (Partition, "Partitioned")])
+@pytest.mark.parametrize(("fault", "state"), [(Stop, "Stopped"), (Partition, "Partitioned")])
 async def test_the_node_in_trouble_comes_first(
     nodes: NodeTiles, view: ViewContext, fault: type[Stop | Partition], state: str
 ) -> None:
@@ -55,7 +55,7 @@ async def test_the_node_in_trouble_comes_first(
     nodes.refresh()
     first, second, _third = nodes.tiles.values()
     assert (first.tile.node, first.tile.state, first.tile.is_lost) == (leader, state, True)
-    assert first.tile.cause.startswith("stopped since" if fault is Stop else "since")
+    assert first.tile.cause.startswith("since")
     assert not first.tile.values
     assert (second.tile.state, "since" in second.tile.note) == ("Leader", True)
 
