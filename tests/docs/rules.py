@@ -35,6 +35,7 @@ def rules_page() -> str:
 def _section(rule: Rule) -> str:
     names = ("host", "member_id", "other_id", "endpoint")
     words = {**_WORDS, **{name: name.upper() for name in names}, **CAPABILITIES.programs, "period": "-S SINCE -U UNTIL"}
+    words["pl"] = ""
     headline = rule.describe(Finding(nodes=("MEMBER",), text="", detail="…")).headline
     graphs = ", ".join(graph.title for graph in rule.graphs if isinstance(graph, Graph))
     notes = [_SCOPES[rule.scope], "It counts as planned work, without an alert." * rule.is_planned]
@@ -48,6 +49,6 @@ def _section(rule: Rule) -> str:
 
 def _steps(steps: Sequence[Step], words: Mapping[str, str]) -> Iterator[str]:
     for number, step in enumerate(steps, 1):
-        yield f"{number}. {step.what} {step.why}".format_map(words | {"pl": ""}).rstrip()
+        yield f"{number}. {step.what} {step.why}".format_map(words).rstrip()
         if step.command:
             yield f"   `{step.command.removeprefix(ON_HOST).format_map(words)}`"

@@ -43,6 +43,8 @@ def is_stop_refuted(facts: Facts, incident: Incident) -> bool:
     """
     if incident.cause != "stopped" or incident.back_ns is None:
         return False
+    if any(one.kind == "stopped:note" for one in incident.clues):
+        return False  # a quick restart is noticed late, so its new process can be older than the incident
     observers = [_has_run_since(facts, node, incident.since_ns) for node in incident.nodes]
     starts = [None if one is None else one.report.started_ns for one in observers]
     return all(start is not None and start.at_ns >= incident.back_ns - 2 * NS for start in starts)

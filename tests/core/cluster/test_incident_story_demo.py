@@ -15,7 +15,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_gateway.simulation.engine.faults import (
-    Fault,
+    ClusterFault,
     Freeze,
     Heal,
     Lose,
@@ -74,13 +74,13 @@ class Demo:
 class Case(NamedTuple):
     """A fault of a member, its repair, and the expected incident."""
 
-    begin: Callable[[str], Fault]
-    end: Callable[[str], Fault]
+    begin: Callable[[str], ClusterFault]
+    end: Callable[[str], ClusterFault]
     cause: str
     detail: str = ""
 
 
-def heal(_node: str) -> Fault:
+def heal(_node: str) -> ClusterFault:
     return Heal()
 
 
