@@ -38,7 +38,7 @@ def test_incident_names_the_new_leader_although_another_one_ended_just_before() 
     cluster.change("bc", leader="b", term=3)
     cluster.run(12)
     assert [(one.cause, one.nodes, one.new_leader) for one in cluster.incidents] == [
-        ("stopped", ("c",), None),
+        ("partitioned", ("c",), None),  # it is back without a restart
         ("frozen", ("a",), "b"),
     ]
 
