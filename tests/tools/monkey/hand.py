@@ -44,6 +44,7 @@ _CHOICES: Final = (
     ("aim", 14),
 )
 _SEARCHED_EVENTS: Final = 2_000
+_START_NODE: Final = "Start a node"
 
 
 class Target(NamedTuple):
@@ -87,8 +88,8 @@ def _links(beginning: str) -> Callable[[QWidget], Iterator[QRect]]:
 
 TARGETS: Final = {
     "a subscription": Target(_whole(lambda one: isinstance(one, TopicSwitch)), ("cluster.demo", "subscriptions.show")),
-    "Stop the leader": Target(_button(STOP_LEADER), ("cluster.demo",)),
-    "Start a node": Target(_button("Start node"), ("cluster.demo",)),
+    STOP_LEADER: Target(_button(STOP_LEADER), ("cluster.demo",)),
+    _START_NODE: Target(_button("Start node"), ("cluster.demo",)),
     "a custom metric": Target(_metrics, ("cluster.demo", "size")),
     "Copy as text": Target(_button("Copy as text"), ("cluster.demo", "incident")),
     "Create report": Target(_button("Create report"), ("cluster.demo", "incident")),
@@ -129,7 +130,8 @@ class Hand:
         window = self._window
         match kind:
             case "aim":
-                self._target = self._rng.choice(list(TARGETS))
+                # Those that are hard to reach get more attempts.
+                (self._target,) = self._rng.choices(list(TARGETS), [1 / (1 + self.reached[one]) for one in TARGETS])
                 self._way = ["close", *TARGETS[self._target].way, "wait", "wait"]
             case "click":
                 self._click(self._widget(window))
@@ -175,6 +177,9 @@ class Hand:
         self._say(f"click {self._target} in {_name(widget)}")
         top = widget.window()
         QTest.mouseClick(top.windowHandle(), Qt.MouseButton.LeftButton, pos=widget.mapTo(top, place.center()))
+        if self._target == STOP_LEADER and self._rng.random() < 0.5:
+            # The same button starts the node again, once the window knows that it is stopped.
+            self._target, self._way = _START_NODE, ["wait"] * 40
         return "wait"
 
     def _widget(self, window: MainWindow) -> QWidget:
