@@ -37,6 +37,7 @@ from helios_desktop.core.monitor.first_connection import (
 )
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.notifications import channels_of
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.system.terminal import escaped_line
@@ -76,9 +77,10 @@ async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncI
 
     notifies: send its alerts to the webhook and the command in the settings
     """
+    settings = alert_settings(SettingsFile()) if notifies else None
     async with (
         open_cluster_config(source) as config,
-        notifying(alert_settings(SettingsFile())) if notifies else nullcontext() as alerting,
+        nullcontext() if settings is None else notifying(config, journal_folder(), lambda: settings) as alerting,
     ):
         now_ns = make_clock()
 
@@ -102,7 +104,7 @@ async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncI
 def alert_settings(file: SettingsFile) -> AlertSettings:
     """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
     settings, mistakes = file.read()
-    if not settings.alerts.webhook.strip() and not settings.alerts.command.strip():
+    if not channels_of(settings.alerts):
         sentence = f"No webhook and no command for alerts is set. Set one in the section [alerts] of {file.path}."
         lines = [f"Line {mistake.line}: {mistake.reason}" for mistake in mistakes]
         raise CommandError(ExitCode.FAILURE, " ".join([sentence, *lines]))

@@ -27,7 +27,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.monitor.notifications import Notifier, channel_name
+from helios_desktop.core.monitor.notifications import channel_name, send_test
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.system.log_file import log_path
 
@@ -71,8 +71,7 @@ async def send_test_alert(file: SettingsFile, *, as_json: bool, out: TextIO) -> 
 
     Returns the exit code, which is 1 if a channel failed. Raises `CommandError` if no channel is set.
     """
-    settings = alert_settings(file)
-    results = await Notifier(lambda: settings).send_test()
+    results = await send_test(alert_settings(file))
     for result in results:
         record = {"type": "test_alert"} | step_record(result)
         write_all(out, [json_text(record, out) if as_json else step_lines(channel_name(result.step), result, out)])

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import Reachability, Writes
+from helios_desktop.core.cluster.health import Health, Reachability, Writes
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
 from helios_desktop.core.model.event import Event
@@ -56,6 +56,27 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     nodes = {node for incident in state.open_incidents for node in incident.nodes if _explains_silence(state, node)}
     conditions = (*_lost_observers(missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
     return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(state, events)))
+
+
+def seems_over(key: AlertKey, state: ClusterState) -> bool:
+    """Return whether the state speaks against an alert whose condition is absent, and whose end was not observed.
+
+    After a restart, the same trouble can be an incident with another subject, or may not be visible yet.
+    """
+    kind, subject = key
+    if kind == "not_recording":
+        return True
+    if kind == "observer_lost":
+        if subject in state.observers:
+            return _is_reporting(state.observers[subject])
+        return any(map(_is_reporting, state.observers.values()))
+    incidents = [incident for incident in state.open_incidents if incident.severity > Severity.NOTICE]
+    member = state.health.members.get(subject)
+    if state.health.level in {Health.UNKNOWN, Health.CRITICAL}:
+        return False
+    if member is None:
+        return not incidents
+    return member.reachability is Reachability.REACHABLE and not any(subject in one.nodes for one in incidents)
 
 
 def _explains_silence(state: ClusterState, node: str) -> bool:

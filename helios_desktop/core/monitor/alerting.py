@@ -3,29 +3,28 @@
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from datetime import datetime
+from pathlib import Path
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.alert import Alert, Condition
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import ClockChange, Kind, Observation
 from helios_desktop.core.monitor.clock import shifted
-from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
-from helios_desktop.core.monitor.notifications import Notification, Notifier
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.notifier import Notifier, local_time
+from helios_desktop.core.monitor.recorded import notification_log_of
 from helios_desktop.core.system.tasks import in_background
-
-
-def local_time() -> datetime:
-    """Return the current local time."""
-    return datetime.now().astimezone()
 
 
 class ClusterAlerting:
     """The alerts of one cluster. Once per second, it checks the source that was last passed to `follow`.
 
+    `notifier` delivers them to the webhook and the command.
     `notify` is called with each alert that the user wants to know about, when it begins, gets a higher severity, or is
     resolved. During quiet hours it is called later: when they end, and not for what began and was resolved meanwhile.
     """
@@ -33,13 +32,15 @@ class ClusterAlerting:
     def __init__(
         self,
         settings: Callable[[], AlertSettings],
-        notify: Callable[[Alert], None],
+        notifier: Notifier,
         *,
+        notify: Callable[[Alert], None] = lambda _alert: None,
         on_change: Callable[[], None] = lambda: None,
         now: Callable[[], datetime] = local_time,
     ) -> None:
         """`on_change` is called after each change of `all`."""
         self._settings = settings
+        self.notifier = notifier
         self._notify = notify
         self._saved_id = ""
         self._on_change = on_change
@@ -90,6 +91,7 @@ class ClusterAlerting:
         self._alerts, changed = check_alerts(before, replace(found, conditions=conditions), observation.received_ns)
         if changed or _texts(before) != _texts(self._alerts):
             self._on_change()
+        self.notifier.update(self.source, self._alerts, changed)
         self._notify_about(changed)
 
     def _notify_about(self, changed: Sequence[Alert]) -> None:
@@ -120,40 +122,20 @@ def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:
     return (Condition("not_recording", "", f"Not recording: {status.problem}.", Severity.WARNING),)
 
 
-def send_alert(notifier: Notifier, source: ClusterSource, alert: Alert) -> None:
-    """Send a notification that an alert of this cluster is active or resolved."""
-    notifier.send(
-        Notification(
-            source.config.name,
-            environment_of(source),
-            # Not the number of the alert: another gateway, with other numbers, may report that it is resolved.
-            "-".join(filter(None, (source.config.name, alert.kind, alert.subject))),
-            alert.until_ns is not None,
-            alert.severity,
-            alert.text,
-            alert.since_ns,
-            alert.until_ns,
-        )
-    )
-
-
 @asynccontextmanager
 async def notifying(
-    settings: AlertSettings, is_sending: Callable[[], bool] = lambda: True
+    config: ClusterConfig,
+    folder: Path,
+    settings: Callable[[], AlertSettings],
+    is_sending: Callable[[], bool] = lambda: True,
 ) -> AsyncIterator[ClusterAlerting]:
     """Find the alerts of a cluster, and send them to the webhook and the command in the settings.
 
-    Call `follow` of the result with the monitor of the cluster. If several gateways watch it, `is_sending` is true
-    for only one. The others only report if their own recording fails.
+    Call `follow` of the result with the monitor of the cluster. `folder` is that of the journals. For `is_sending`, see
+    `Notifier`.
     """
-    notifier = Notifier(lambda: settings)
-
-    def notify(alert: Alert) -> None:
-        if alerting.source is not None and (is_sending() or alert.kind == "not_recording"):
-            send_alert(notifier, alerting.source, alert)
-
-    alerting = ClusterAlerting(lambda: settings, notify)
-    async with in_background(notifier.run(), "notifier"):
+    alerting = ClusterAlerting(settings, Notifier(settings, notification_log_of(config, folder), is_sending=is_sending))
+    async with in_background(alerting.notifier.run(), "notifier"):
         try:
             yield alerting
         finally:

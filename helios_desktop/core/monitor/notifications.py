@@ -1,28 +1,25 @@
-"""Sends notifications about incidents to a webhook and to a command, so that they arrive without a window.
+"""Sends one notification to a webhook or to a command. `Notifier` decides what to send, and retries.
 
 The URL of a webhook is a secret: anyone who knows it can post to the channel. Errors and the log contain only its host.
 """
 
 import asyncio
-import errno
 import logging
 import os
-import random
+import re
 import shlex
 import shutil
 import time
-from asyncio import Queue
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Mapping
 from contextlib import closing, suppress
 from enum import StrEnum
-from functools import partial
 from http.client import responses
 from pathlib import Path
 from subprocess import STDOUT
-from typing import Final, cast
+from typing import Annotated, Final, cast
 
 import msgspec
-from msgspec import Struct
+from msgspec import Meta, Struct
 from yarl import URL
 
 from helios_desktop.core.config.settings import AlertSettings
@@ -33,24 +30,20 @@ from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, detail_of, explain
-from helios_desktop.core.sources.retry import Backoff
 from helios_desktop.core.system.root import UntrustedError, check_trusted
-from helios_desktop.core.system.tasks import error_name, keep_running
+from helios_desktop.core.system.tasks import error_name
 
-RETRY_S: Final = 600.0
-"""How long a notification is retried."""
 COMMAND_TIMEOUT_S: Final = 30.0
-MAX_QUEUED: Final = 1_000
-"""Per channel. If more are waiting, the oldest is dropped."""
 _MAX_TEXT_CHARACTERS: Final = 1_000
 _MAX_OUTPUT_BYTES: Final = 1_000
 _LAST_OUTPUT_S: Final = 1.0
 """How long output is read after a command has exited. A process that it started can keep the pipe open."""
 _WEBHOOK_TIMEOUT_S: Final = 15.0
-_NO_RESOURCES: Final = frozenset({errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOMEM})
 _REQUEST_TIMEOUT: Final = 408
-_CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;", "@": "@\u200b"})
-"""Without these, the name of a node could contain a link or notify everyone, as `<!channel>` and `@all` do."""
+_CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
+_CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
+"""Where a chat would find a mention, a channel or a link, as in `@all`, `[a](b)`, `https://` and `example.com`."""
+_Time = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 _log = logging.getLogger(__name__)
 
@@ -60,20 +53,23 @@ class Notification(Struct, frozen=True):
 
     cluster:     its name
     environment: its label, such as PROD; "" for none
-    id:          the same for all notifications of one incident
+    id:          the same for all notifications of one alert, and never used again
     text:        one sentence, without the name of the cluster
-    since_ns:    when the incident began, in nanoseconds since the epoch
+    since_ns:    when the alert's condition began, in nanoseconds since the epoch
     until_ns:    when it was resolved; None if it is active
+    repeat:      0 for the first notification, and higher for each reminder
+    is_end_seen: False if it ended at some time before `until_ns`, while the monitor did not run
     """
 
     cluster: str
     environment: str
     id: str
-    is_resolved: bool
     severity: Severity
     text: str
-    since_ns: int
-    until_ns: int | None = None
+    since_ns: _Time
+    until_ns: _Time | None = None
+    repeat: Annotated[int, Meta(ge=0, le=2**31)] = 0
+    is_end_seen: bool = True
 
 
 class AlertChannel(StrEnum):
@@ -103,113 +99,57 @@ class ChannelResult(Struct, frozen=True):
     advice: str = ""
 
 
-class _DeliveryError(Exception):
+class DeliveryError(Exception):
     """A notification was not delivered. The message is a sentence without secrets.
 
     advice:        the next step for the user
-    is_temporary:  whether to retry
     retry_after_s: how long the server asks to wait
     """
 
-    def __init__(self, sentence: str, advice: str, *, is_temporary: bool = False, retry_after_s: float = 0.0) -> None:
+    def __init__(self, sentence: str, advice: str, retry_after_s: float = 0.0) -> None:
         super().__init__(sentence)
         self.advice = advice
-        self.is_temporary = is_temporary
         self.retry_after_s = retry_after_s
 
 
-class Notifier:
-    """Sends notifications to the webhook and the command in the settings.
+def channels_of(settings: AlertSettings) -> dict[AlertChannel, str]:
+    """Return the channels that are set, each with its URL or its command line."""
+    targets = {AlertChannel.WEBHOOK: settings.webhook.strip(), AlertChannel.COMMAND: settings.command.strip()}
+    return {channel: target for channel, target in targets.items() if target}
 
-    Each channel gets them in order, one after another, independently of the other one. What fails is retried for
-    `RETRY_S`, then logged and dropped. So a channel can get a notification twice, if its response was lost.
-    """
 
-    def __init__(
-        self,
-        settings: Callable[[], AlertSettings],
-        *,
-        now_ns: Callable[[], int] = time.monotonic_ns,
-        sleep: Callable[[float], Awaitable[object]] = asyncio.sleep,
-    ) -> None:
-        """`settings` is called for each attempt, so that changes take effect immediately."""
-        self._settings = settings
-        self._now_ns = now_ns
-        self._sleep = sleep
-        self._queues: Mapping[AlertChannel, Queue[tuple[int, Notification]]] = {
-            channel: Queue(MAX_QUEUED) for channel in AlertChannel
-        }
+async def deliver(channel: AlertChannel, settings: AlertSettings, notification: Notification) -> str:
+    """Send a notification once, to a channel that is set. Return a sentence about that. Raises `DeliveryError`."""
+    try:
+        send = _post if channel is AlertChannel.WEBHOOK else _run
+        return await send(channels_of(settings)[channel], notification_record(notification))
+    except DeliveryError:
+        raise
+    except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
+        sentence = f"Delivery failed because of an internal error ({error_name(error)})."
+        raise DeliveryError(sentence, "If it persists, please report this bug.") from None
 
-    def send(self, notification: Notification) -> None:
-        """Queue a notification for `run`. Call this on the event loop. Never blocks or raises."""
-        for channel, queue in self._queues.items():
-            if queue.full():
-                queue.get_nowait()
-                _log.warning("%s: too many notifications are waiting; dropped the oldest", channel)
-            queue.put_nowait((self._now_ns(), notification))
 
-    async def run(self) -> None:
-        """Deliver notifications until cancelled."""
-        async with asyncio.TaskGroup() as group:
-            for channel in AlertChannel:
-                group.create_task(keep_running(partial(self._deliver_all, channel), f"the alert {channel}"))
+async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
+    """Send a test notification once, and return one result per channel that is set."""
+    now_ns = time.time_ns()
+    test = Notification(
+        "Helios Desktop", "TEST", f"test-{now_ns // NS}", Severity.INFO, "This is a test notification.", now_ns
+    )
 
-    async def send_test(self) -> tuple[ChannelResult, ...]:
-        """Send a test notification once, and return one result per channel that is set. Does not need `run`."""
-        now_ns = time.time_ns()
-        test = Notification(
-            "Helios Desktop", "TEST", "test", False, Severity.INFO, "This is a test notification.", now_ns
-        )
-        channels = [channel for channel in AlertChannel if self._setting(channel)]
-        return tuple(await asyncio.gather(*(self._test(channel, test) for channel in channels)))
-
-    def _setting(self, channel: AlertChannel) -> str:
-        settings = self._settings()
-        return (settings.webhook if channel is AlertChannel.WEBHOOK else settings.command).strip()
-
-    async def _test(self, channel: AlertChannel, notification: Notification) -> ChannelResult:
+    async def result(channel: AlertChannel) -> ChannelResult:
         started = time.monotonic()
         outcome, advice = Outcome.OK, ""
         try:
-            text = await self._deliver(channel, notification)
-        except _DeliveryError as error:
+            text = await deliver(channel, settings, test)
+        except DeliveryError as error:
             outcome, text, advice = Outcome.FAILED, str(error), error.advice
         return ChannelResult(channel, outcome, time.monotonic() - started, text, advice)
 
-    async def _deliver_all(self, channel: AlertChannel) -> None:
-        while True:
-            queued_ns, notification = await self._queues[channel].get()
-            backoff = Backoff(random.SystemRandom())
-            while True:
-                try:
-                    await self._deliver(channel, notification)
-                    break
-                except _DeliveryError as error:
-                    now_ns = self._now_ns()
-                    backoff.after_failure(now_ns, error.retry_after_s)
-                    if not error.is_temporary or backoff.retry_ns > queued_ns + RETRY_S * NS:
-                        _log.warning("%s: notification dropped after attempt %d: %s", channel, backoff.failures, error)
-                        break
-                    _log.info("%s: attempt %d failed: %s", channel, backoff.failures, error)
-                await self._sleep((backoff.retry_ns - now_ns) / NS)
-
-    async def _deliver(self, channel: AlertChannel, notification: Notification) -> str:
-        """Return a sentence that says what happened, "" if the channel is not set. Raises `_DeliveryError`."""
-        setting = self._setting(channel)
-        if not setting:
-            return ""
-        try:
-            return await (_post if channel is AlertChannel.WEBHOOK else _run)(
-                setting, notification_record(notification)
-            )
-        except _DeliveryError:
-            raise
-        except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
-            sentence = f"Delivery failed because of an internal error ({error_name(error)})."
-            raise _DeliveryError(sentence, "If it persists, please report this bug.", is_temporary=True) from None
+    return tuple(await asyncio.gather(*map(result, channels_of(settings))))
 
 
-def notification_record(notification: Notification) -> dict[str, str | None]:
+def notification_record(notification: Notification) -> dict[str, str | int | None]:
     """Return the notification as a JSON object. Its keys are a contract. Times are RFC 3339 in UTC.
 
     `text` is complete, so that it can be read in a chat; `summary` is the sentence without cluster, state and times.
@@ -221,18 +161,20 @@ def notification_record(notification: Notification) -> dict[str, str | None]:
     )
     since_ns, until_ns = notification.since_ns, notification.until_ns
     name = f"{cluster} ({environment})" if environment else cluster
-    if notification.is_resolved:
-        text = f"Resolved: {name}: {summary}"
-        if until_ns is not None:
-            text = f"{text} It lasted {plain_numbers(age_text(until_ns - since_ns))}."
+    if until_ns is not None:
+        length = plain_numbers(age_text(until_ns - since_ns))
+        unseen = f"This is no longer so. Its end was not observed; it lasted at most {length}."
+        text = f"Resolved: {name}: {summary} {f'It lasted {length}.' if notification.is_end_seen else unseen}"
     else:
         since = date_time_text(since_ns, TimeStyle.UTC, with_zone=True)
-        text = f"{notification.severity.name.capitalize()}: {name}: {summary} Since {since}."
+        word = "Reminder" if notification.repeat else notification.severity.name.capitalize()
+        text = f"{word}: {name}: {summary} Since {since}."
     return {
         "text": text,
         "id": incident,
-        "status": "resolved" if notification.is_resolved else "active",
+        "status": "active" if until_ns is None else "resolved",
         "severity": notification.severity.name.lower(),
+        "repeat": notification.repeat,
         "cluster": cluster,
         "environment": environment or None,
         "summary": summary,
@@ -241,7 +183,7 @@ def notification_record(notification: Notification) -> dict[str, str | None]:
     }
 
 
-async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
+async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     """Post the record to the URL `webhook`. A redirect is an error, so that the body is sent to no other host."""
     # aiohttp takes 0.2 s to import, so it is imported when there is something to send.
     import aiohttp  # noqa: PLC0415 - see above
@@ -254,8 +196,8 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
         url = URL(webhook)
         address = Address("https" if url.scheme == "https" else "http", url.host or "", url.port or 80)
     except ValueError:
-        raise _DeliveryError("The URL of the webhook is invalid.", "Copy it again.") from None
-    body = msgspec.json.encode({**record, "text": (record["text"] or "").translate(_CHAT_ESCAPES)})
+        raise DeliveryError("The URL of the webhook is invalid.", "Copy it again.") from None
+    body = msgspec.json.encode({**record, "text": _for_chat(str(record["text"]))})
     proxy = None
     try:
         proxy = proxy_of(address)
@@ -281,25 +223,30 @@ async def _post(webhook: str, record: Mapping[str, str | None]) -> str:
     message = explain(failure.cause, failure.detail, "webhook")
     if failure.cause is Cause.TLS:
         advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
-        raise _DeliveryError(message.sentence, advice, is_temporary=True)
+        raise DeliveryError(message.sentence, advice)
     if failure.cause is Cause.NOT_HELIOS:
-        raise _DeliveryError(f"The response of {address.host} is not HTTP.", "Check the port.")
-    raise _DeliveryError(message.sentence, message.next_step, is_temporary=True)
+        raise DeliveryError(f"The response of {address.host} is not HTTP.", "Check the port.")
+    raise DeliveryError(message.sentence, message.next_step)
+
+
+def _for_chat(text: str) -> str:
+    """Return the text with an invisible space in whatever looks like markup, since it has names from the cluster."""
+    return _CHAT_MARKUP.sub("\\g<0>\u200b", text).translate(_CHAT_ESCAPES)
 
 
 def _check_status(host: str, status: int, retry_after_s: float) -> None:
-    """Raise `_DeliveryError` unless the HTTP status means success."""
+    """Raise `DeliveryError` unless the HTTP status means success."""
     if 200 <= status < 300:
         return
     # The body is not quoted, because it can repeat the URL.
     answer = f"{status} {responses.get(status, '')}".rstrip()
     if 300 <= status < 400:
-        raise _DeliveryError(f"{host} redirects to another address ({answer}).", "Use the URL of that address.")
+        raise DeliveryError(f"{host} redirects to another address ({answer}).", "Use the URL of that address.")
     if status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
         sentence = f"{host} cannot accept the notification now ({answer})."
-        raise _DeliveryError(sentence, "Try again later.", is_temporary=True, retry_after_s=retry_after_s)
+        raise DeliveryError(sentence, "Try again later.", retry_after_s)
     advice = "Check the URL, and that the webhook still exists."
-    raise _DeliveryError(f"{host} rejected the notification ({answer}).", advice)
+    raise DeliveryError(f"{host} rejected the notification ({answer}).", advice)
 
 
 class _CommandProtocol(asyncio.SubprocessProtocol):
@@ -321,14 +268,14 @@ class _CommandProtocol(asyncio.SubprocessProtocol):
         self.has_exited.set()
 
 
-async def _run(command: str, record: Mapping[str, str | None]) -> str:
+async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
     """Run the command with the record as JSON on standard input, and in the environment. Log what it prints."""
     try:
         arguments = shlex.split(command)
     except ValueError:
-        raise _DeliveryError("The command has an unclosed quote.", "Correct it in the settings.") from None
+        raise DeliveryError("The command has an unclosed quote.", "Correct it in the settings.") from None
     program = arguments[0]
-    environment = {f"HELIOS_{key.upper()}": value or "" for key, value in record.items()}
+    environment = {f"HELIOS_{key.upper()}": "" if value is None else str(value) for key, value in record.items()}
     try:
         if found := shutil.which(program):
             check_trusted(Path(found))
@@ -336,16 +283,15 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
             _CommandProtocol, *arguments, stderr=STDOUT, env={**os.environ, **environment}
         )
     except UntrustedError as error:
-        raise _DeliveryError(
+        raise DeliveryError(
             f"Cannot run {program}: {error}.", "Copy it to a folder that only root can change."
         ) from None
     except (OSError, ValueError) as error:
         number = error.errno if isinstance(error, OSError) else None
         reason = os.strerror(number) if number else "invalid characters"
-        raise _DeliveryError(
+        raise DeliveryError(
             f"Cannot run {program}: {reason}.",
             "Use the full path of a program, and make sure that you can execute it.",
-            is_temporary=number in _NO_RESOURCES,
         ) from None
     try:
         with closing(transport):  # kills the command if it still runs
@@ -359,16 +305,15 @@ async def _run(command: str, record: Mapping[str, str | None]) -> str:
                     await process.is_output_closed.wait()
     except TimeoutError:
         sentence = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
-        raise _DeliveryError(sentence, "Run it in a terminal to see what it waits for.", is_temporary=True) from None
+        raise DeliveryError(sentence, "Run it in a terminal to see what it waits for.") from None
     finally:
         await process.has_exited.wait()
         if printed := detail_of(process.output.decode(errors="replace")):
             _log.info("%s printed: %s", program, printed)
     code = transport.get_returncode()
     if code:
-        raise _DeliveryError(
+        raise DeliveryError(
             f"{program} failed with exit code {code}.",
             "Run it in a terminal, or see its output in the log.",
-            is_temporary=True,
         )
     return f"{program} exited with code 0."

@@ -125,6 +125,11 @@ def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
     return journal_path("+".join(addresses), folder)
 
 
+def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:
+    """Return the file that says which alerts of a cluster were delivered; None for the demo, which never returns."""
+    return None if _is_own_demo(config) else folder / "alerts" / f"{journal_of(config, folder).stem}.json"
+
+
 def remove_old_demos(folder: Path) -> None:
     """Delete the journals of earlier demo clusters, except the last ones and those with notes."""
     with suppress(OSError):

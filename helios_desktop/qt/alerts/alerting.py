@@ -1,15 +1,20 @@
 """The alerts of all open clusters, also of those that the window does not show."""
 
+import asyncio
 from collections.abc import Callable, Iterable
 from datetime import datetime
+from pathlib import Path
 
 from msgspec import Struct
 from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.event_log import event_of_alert
 from helios_desktop.core.model.alert import Alert
-from helios_desktop.core.monitor.alerting import ClusterAlerting, local_time
+from helios_desktop.core.monitor.alerting import ClusterAlerting
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
+from helios_desktop.core.monitor.notifier import Notifier, local_time
+from helios_desktop.core.monitor.recorded import notification_log_of
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 
 
@@ -37,7 +42,10 @@ class ClusterAlert(Struct, frozen=True):
 
 
 class Alerting(QObject):
-    """Checks each cluster of `fleet` until `stop`. Replays are not among them, so they cause no alerts."""
+    """Checks each cluster of `fleet` until `stop`. Replays are not among them, so they cause no alerts.
+
+    `folder` is that of the journals.
+    """
 
     notified = Signal(object)
     """Notify the user about this `ClusterAlert`. Not emitted during quiet hours."""
@@ -50,11 +58,14 @@ class Alerting(QObject):
         self,
         fleet: Fleet,
         settings: LiveSettings,
+        folder: Path,
         now: Callable[[], datetime] = local_time,
     ) -> None:
         super().__init__()
         self._fleet = fleet
         self._settings = settings
+        self._folder = folder
+        self._tasks: Tasks | None = None
         self._now = now
         self._clusters: dict[OpenCluster, _Cluster] = {}
         self._stop = fleet.listen(self._on_fleet_changed)
@@ -65,6 +76,11 @@ class Alerting(QObject):
         """Active alerts, then resolved ones; the latest first."""
         found = [cluster.entry(alert) for cluster in self._clusters.values() for alert in cluster.alerting.all]
         return tuple(sorted(found, key=lambda one: (one.alert.until_ns is not None, -one.alert.since_ns)))
+
+    def deliver(self, tasks: Tasks) -> None:
+        """From now on, also send the alerts to the webhook and the command."""
+        self._tasks = tasks
+        self._on_fleet_changed()
 
     def mark_seen(self, alerts: Iterable[ClusterAlert]) -> None:
         """Remember that the user has seen these."""
@@ -77,26 +93,32 @@ class Alerting(QObject):
         """Stop checking all clusters."""
         self._stop()
         for cluster in self._clusters.values():
-            cluster.alerting.stop()
+            cluster.stop()
 
     def _on_fleet_changed(self) -> None:
         opened = self._fleet.opened
         for closed in [one for one in self._clusters if one not in opened]:
-            self._clusters.pop(closed).alerting.stop()
+            self._clusters.pop(closed).stop()
             self.closed.emit(closed)
             self.changed.emit()
         for one in opened:
             if one not in self._clusters:
-                self._clusters[one] = _Cluster(one, self._new_alerting(one))
-            self._clusters[one].alerting.follow(one.monitor)
+                self._clusters[one] = self._new_cluster(one)
+            cluster = self._clusters[one]
+            cluster.alerting.follow(one.monitor)
+            if self._tasks is not None and cluster.delivery is None:
+                cluster.delivery = self._tasks.start(cluster.alerting.notifier.run(), "notifier")
 
-    def _new_alerting(self, opened: OpenCluster) -> ClusterAlerting:
-        return ClusterAlerting(
+    def _new_cluster(self, opened: OpenCluster) -> "_Cluster":
+        path = notification_log_of(opened.config, self._folder)
+        alerting = ClusterAlerting(
             lambda: self._settings.current.alerts,
-            lambda alert: self.notified.emit(self._clusters[opened].entry(alert)),
+            Notifier(lambda: self._settings.current.alerts, path, now=self._now),
+            notify=lambda alert: self.notified.emit(self._clusters[opened].entry(alert)),
             on_change=lambda: self._update(self._clusters[opened]),
             now=self._now,
         )
+        return _Cluster(opened, alerting)
 
     def _update(self, cluster: "_Cluster") -> None:
         cluster.find_events()
@@ -109,8 +131,15 @@ class _Cluster:
     def __init__(self, opened: OpenCluster, alerting: ClusterAlerting) -> None:
         self.opened = opened
         self.alerting = alerting
+        self.delivery: asyncio.Task[None] | None = None
         self.seen: set[int] = set()
         self._events: dict[int, int | None] = {}
+
+    def stop(self) -> None:
+        """Stop checking and delivering. What is due is sent when the cluster is opened again."""
+        self.alerting.stop()
+        if self.delivery is not None:
+            self.delivery.cancel()
 
     def entry(self, alert: Alert) -> ClusterAlert:
         """Return the alert with its event."""

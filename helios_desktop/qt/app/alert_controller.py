@@ -8,9 +8,7 @@ from typing import TYPE_CHECKING
 
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.monitor.alerting import send_alert
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.monitor.notifications import Notifier
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
@@ -38,8 +36,7 @@ class AlertController:
         self._tasks = Tasks()
         self._shown_count = 0
         self._service = _find_service(self._go_to)
-        self.alerting = Alerting(program.fleet, settings)
-        self._notifier = Notifier(lambda: settings.current.alerts)
+        self.alerting = Alerting(program.fleet, settings, program.journals)
         self.tray = Tray(lambda: program.fleet.opened, self._count)
         self.desktop = DesktopNotifications(self.alerting, self._service, self.tray.show_message, settings, self._tasks)
         self.alerting.changed.connect(self._show_alerts)
@@ -57,8 +54,7 @@ class AlertController:
         self._settings.changed.connect(self._apply_settings)
         self._apply_settings()
         self.desktop.begin()
-        self.alerting.notified.connect(self._send)
-        self._tasks.start(self._notifier.run())
+        self.alerting.deliver(self._tasks)
 
     async def close(self) -> None:
         """Stop alerting, and remove the tray icon and the notifications that are still shown."""
@@ -66,10 +62,6 @@ class AlertController:
         self.tray.set_enabled(False)
         await self._tasks.close()
         await self.desktop.close()
-
-    def _send(self, alert: ClusterAlert) -> None:
-        if alert.opened.monitor is not None:
-            send_alert(self._notifier, alert.opened.monitor, alert.alert)
 
     def _apply_settings(self) -> None:
         self.tray.set_enabled(self._settings.current.alerts.tray)

@@ -24,7 +24,7 @@ from helios_desktop.core.config.setting_schema import Section, Setting, sections
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.model.formatting import with_unit
-from helios_desktop.core.monitor.notifications import Notifier, channel_name
+from helios_desktop.core.monitor.notifications import channel_name, send_test
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for
@@ -304,7 +304,7 @@ class AlertTest(QWidget):
 
     def __init__(self, settings: LiveSettings, tasks: Tasks) -> None:
         super().__init__()
-        self._notifier = Notifier(lambda: settings.current.alerts)
+        self._settings = settings
         self._tasks = tasks
         self.button = QPushButton("Send a test")
         self.button.setAutoDefault(False)
@@ -322,7 +322,7 @@ class AlertTest(QWidget):
         self._tasks.start(self._send())
 
     async def _send(self) -> None:
-        results = await self._notifier.send_test()
+        results = await send_test(self._settings.current.alerts)
         lines = [f"{channel_name(result.step)}: {result.text} {result.advice}".rstrip() for result in results]
         show_text(self.result, "\n".join(lines) or "Nothing to test: set a webhook or a command.")
         self.button.setEnabled(True)

@@ -42,6 +42,7 @@ from helios_desktop.core.model.timestamps import NS, format_duration, format_tim
 from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.member_sessions import internal_error
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint
 from helios_desktop.core.recordings.saving import Creator, save
@@ -152,6 +153,8 @@ class ObservedCluster:
         self._running: frozenset[str] = frozenset()
         self._last_tick_s = math.inf
         self._has_failed = False
+        self.notifier: Notifier | None = None
+        """None before `run`."""
         self._stream: SharedStream | None = None
         if nats is not None:
             from helios_gateway.recorder.nats import stream as shared_stream  # noqa: PLC0415 - needs an extra
@@ -169,7 +172,8 @@ class ObservedCluster:
             # If all gateways of a stream fail for the same reason, none of them observes.
             return self._stream is None or self._stream.is_holder or self._has_failed
 
-        async with notifying(settings.alerts, is_sending) as alerting:
+        async with notifying(self._config, journal_folder(), lambda: settings.alerts, is_sending) as alerting:
+            self.notifier = alerting.notifier
             idle_tasks = Tasks()
             idle_task: asyncio.Task[None] | None = None
 

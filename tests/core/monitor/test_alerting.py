@@ -1,7 +1,9 @@
 """The alerts of a monitored cluster: which ones notify the user, and when."""
 
+import asyncio
 import random
 from datetime import datetime
+from pathlib import Path
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -11,6 +13,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import ClockChange, Observation, tick
 from helios_desktop.core.monitor.alerting import ClusterAlerting
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene
@@ -23,16 +26,28 @@ NIGHTS = AlertSettings(quiet_hours="22:00-07:00")
 class ClusterWithMonitor(Scene):
     """A cluster with a monitor, whose three gateways report every 5 s, and its alerts."""
 
-    def __init__(self, settings: AlertSettings) -> None:
+    def __init__(self, settings: AlertSettings, path: Path | None = None) -> None:
         super().__init__()
         config = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials(), saved_id="prod")
         self.monitor = Monitor(config, now_ns=lambda: self.now_ns, rng=random.Random(1))
         self.clock = DAY
         self.notified: list[Alert] = []
-        self.alerting = ClusterAlerting(lambda: settings, self.notified.append, now=lambda: self.clock)
+        self.settings = settings
+        self.is_sending = True
+        self.notifier = Notifier(
+            lambda: self.settings, path, is_sending=lambda: self.is_sending, now=lambda: self.clock, sleep=self._sleep
+        )
+        self.slept_s: list[float] = []
+        self.alerting = ClusterAlerting(
+            lambda: self.settings, self.notifier, notify=self.notified.append, now=lambda: self.clock
+        )
         self.alerting.follow(self.monitor)
         self.live(*THREE)
         self.beat_with_contacts()
+
+    async def _sleep(self, seconds: float) -> None:
+        self.slept_s.append(seconds)
+        await asyncio.sleep(0)
 
     def see(self, observation: Observation) -> tuple[Event, ...]:
         """Pass an observation to the monitor, as a session does."""

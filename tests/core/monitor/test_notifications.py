@@ -1,13 +1,13 @@
 """Notifications over a real HTTP server and real processes."""
 
 import asyncio
+import html
 import logging
 import shlex
 import sys
 import tempfile
 from collections import deque
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
 from typing import Any
 
 import pytest
@@ -16,28 +16,23 @@ from aiohttp.test_utils import TestServer
 from msgspec.structs import replace
 
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
 from helios_desktop.core.monitor import notifications
-from helios_desktop.core.monitor.alerting import notifying
-from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import (
-    MAX_QUEUED,
-    RETRY_S,
     AlertChannel,
     ChannelResult,
     Notification,
-    Notifier,
+    deliver,
     notification_record,
+    send_test,
 )
 from helios_desktop.core.sources.check_results import Outcome
-from tests.core.monitor.test_alerting import ClusterWithMonitor
 
 KEY = "SECRET-KEY"
 SINCE_NS = parse_timestamp("2026-12-23T21:20:00Z") or 0
-LOST = Notification("prod-eu", "PROD", "7", False, Severity.CRITICAL, "No leader.", SINCE_NS)
-RESOLVED = replace(LOST, is_resolved=True, until_ns=SINCE_NS + 185 * NS)
+LOST = Notification("prod-eu", "PROD", "7", Severity.CRITICAL, "No leader.", SINCE_NS)
+RESOLVED = replace(LOST, until_ns=SINCE_NS + 185 * NS)
 
 
 @pytest.fixture(autouse=True)
@@ -51,13 +46,13 @@ def environment(monkeypatch: pytest.MonkeyPatch) -> None:
 class Chat:
     """A server with a webhook. It sends the `responses` one after another, and then 200.
 
-    is_broken: it responds with 500 to active incidents
+    rejected: it responds with 400 to notifications whose summary contains this
     """
 
     def __init__(self) -> None:
-        self.is_broken = False
+        self.rejected: str | None = None
         self.responses: deque[web.Response] = deque()
-        self.bodies: asyncio.Queue[dict[str, str | None]] = asyncio.Queue()
+        self.bodies: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
         self.paths: list[str] = []
         app = web.Application()
         app.router.add_route("*", "/{path:.*}", self._respond)
@@ -73,8 +68,8 @@ class Chat:
         assert request.content_type == "application/json"
         body = await request.json()
         self.bodies.put_nowait(body)
-        if self.is_broken and body["status"] == "active":
-            return web.Response(status=500)
+        if self.rejected is not None and self.rejected in body["summary"]:
+            return web.Response(status=400, text=f"unknown hook {KEY}")
         return self.responses.popleft() if self.responses else web.Response(text="ok")
 
 
@@ -85,43 +80,13 @@ async def chat() -> AsyncIterator[Chat]:
         yield chat
 
 
-class SleepClock:
-    """A clock that only advances while someone sleeps. `slept_s` has the length of each sleep."""
-
-    def __init__(self) -> None:
-        self.now = 0
-        self.slept_s: list[float] = []
-
-    def now_ns(self) -> int:
-        """Return the time."""
-        return self.now
-
-    async def sleep(self, seconds: float) -> None:
-        """Advance without waiting."""
-        self.slept_s.append(seconds)
-        self.now += int(seconds * NS)
-        await asyncio.sleep(0)
-
-
-@asynccontextmanager
-async def running(settings: AlertSettings, **clock: Any) -> AsyncIterator[Notifier]:
-    notifier = Notifier(lambda: settings, **clock)
-    task = asyncio.create_task(notifier.run())
-    try:
-        yield notifier
-    finally:
-        task.cancel()
-        await asyncio.wait({task})
-    assert task.cancelled()
-
-
 def python(code: str, *arguments: object) -> str:
     """Return the command that runs this code."""
     return shlex.join([sys.executable, "-c", code, *map(str, arguments)])
 
 
 async def result_of_test(settings: AlertSettings) -> ChannelResult:
-    (result,) = await Notifier(lambda: settings).send_test()
+    (result,) = await send_test(settings)
     return result
 
 
@@ -131,6 +96,7 @@ def test_json_has_a_text_for_chats_and_structured_fields() -> None:
         "id": "7",
         "status": "active",
         "severity": "critical",
+        "repeat": 0,
         "cluster": "prod-eu",
         "environment": "PROD",
         "summary": "No leader.",
@@ -142,83 +108,19 @@ def test_json_has_a_text_for_chats_and_structured_fields() -> None:
     assert (resolved["status"], resolved["until"]) == ("resolved", "2026-12-23T21:23:05.000000000Z")
 
 
-async def test_webhook_gets_notifications_in_order(chat: Chat) -> None:
-    async with running(AlertSettings(webhook=chat.url)) as notifier:
-        notifier.send(LOST)
-        notifier.send(RESOLVED)
-        assert [await chat.bodies.get(), await chat.bodies.get()] == list(map(notification_record, (LOST, RESOLVED)))
-    assert chat.paths == [f"/hooks/{KEY}?token={KEY}"] * 2
-
-
-async def test_names_from_the_cluster_cannot_mention_or_link_in_a_chat(chat: Chat) -> None:
-    async with running(AlertSettings(webhook=chat.url)) as notifier:
-        notifier.send(replace(LOST, text="<!channel> @all\n<http://evil.example|node1> failed."))
-        body = await chat.bodies.get()
-    assert "&lt;!channel&gt; @\u200ball &lt;http" in (body["text"] or "")
-    assert body["summary"] == "<!channel> @all <http://evil.example|node1> failed."
-
-
-async def test_temporary_errors_are_retried_and_retry_after_is_respected(chat: Chat) -> None:
-    chat.responses += [web.Response(status=503), web.Response(status=429, headers={"Retry-After": "40"})]
-    clock = SleepClock()
-    async with running(AlertSettings(webhook=chat.url), now_ns=clock.now_ns, sleep=clock.sleep) as notifier:
-        notifier.send(LOST)
-        notifier.send(RESOLVED)
-        assert [(await chat.bodies.get())["status"] for _attempt in range(4)] == ["active"] * 3 + ["resolved"]
-    first_s, second_s = clock.slept_s
-    assert first_s < 40 <= second_s
-
-
-async def test_rejected_notification_is_dropped_without_a_retry(chat: Chat, caplog: pytest.LogCaptureFixture) -> None:
-    chat.responses.append(web.Response(status=404, text=f"unknown hook {KEY}"))
-    clock = SleepClock()
-    async with running(AlertSettings(webhook=chat.url), now_ns=clock.now_ns, sleep=clock.sleep) as notifier:
-        notifier.send(LOST)
-        notifier.send(RESOLVED)
-        assert [(await chat.bodies.get())["status"] for _attempt in range(2)] == ["active", "resolved"]
-    assert clock.slept_s == []
-    assert "404 Not Found" in caplog.text
-    assert KEY not in caplog.text
-
-
-async def test_notification_is_dropped_after_the_retry_period(chat: Chat, caplog: pytest.LogCaptureFixture) -> None:
-    caplog.set_level(logging.INFO, "helios_desktop")
-    chat.is_broken = True
-    clock = SleepClock()
-    async with running(AlertSettings(webhook=chat.url), now_ns=clock.now_ns, sleep=clock.sleep) as notifier:
-        notifier.send(LOST)
-        notifier.send(RESOLVED)
-        while (await chat.bodies.get())["status"] == "active":
-            pass
-    assert RETRY_S - 35 < sum(clock.slept_s) <= RETRY_S
-    assert "dropped" in caplog.text
-    assert KEY not in caplog.text
-
-
-async def test_broken_webhook_does_not_delay_the_command(chat: Chat) -> None:
-    code = """
-import sys
-from urllib.request import Request, urlopen
-urlopen(Request(sys.argv[1], sys.stdin.buffer.read(), {"Content-Type": "application/json"})).close()
-"""
-    never = asyncio.Event()
-
-    async def sleep(_seconds: float) -> None:
-        await never.wait()
-
-    settings = AlertSettings(webhook=f"http://127.0.0.1:1/{KEY}", command=python(code, chat.url))
-    async with running(settings, sleep=sleep) as notifier:
-        notifier.send(LOST)
-        notifier.send(RESOLVED)
-        assert [await chat.bodies.get(), await chat.bodies.get()] == list(map(notification_record, (LOST, RESOLVED)))
-
-
-async def test_full_queue_drops_the_oldest_notification(chat: Chat, caplog: pytest.LogCaptureFixture) -> None:
-    async with running(AlertSettings(webhook=chat.url)) as notifier:
-        for number in range(MAX_QUEUED + 1):
-            notifier.send(replace(LOST, id=str(number)))
-        assert (await chat.bodies.get())["id"] == "1"
-    assert "dropped the oldest" in caplog.text
+@pytest.mark.parametrize(
+    "name",
+    ["<!channel>", "@all", "<http://evil|n1>", "[n1](//evil)", "https://evil", "www.evil.com", "#ops", "~ops", "tel:x"],
+)
+async def test_names_from_the_cluster_cannot_mention_or_link_in_a_chat(chat: Chat, name: str) -> None:
+    text = f"{name} failed for 2.5 s."
+    await deliver(AlertChannel.WEBHOOK, AlertSettings(webhook=chat.url), replace(LOST, text=text))
+    body = chat.bodies.get_nowait()
+    assert name not in body["text"]
+    assert body["text"].endswith("failed for 2.5 s. Since 2026-12-23 21:20:00 UTC.")
+    assert text in html.unescape(body["text"]).replace("\u200b", "")
+    assert body["summary"] == text
+    assert chat.paths == [f"/hooks/{KEY}?token={KEY}"]
 
 
 async def test_redirect_is_not_followed(chat: Chat) -> None:
@@ -258,9 +160,9 @@ async def test_error_messages_do_not_contain_the_url(chat: Chat, url: str) -> No
 
 
 async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
-    assert await Notifier(AlertSettings).send_test() == ()
+    assert await send_test(AlertSettings()) == ()
     settings = AlertSettings(webhook=chat.url, command=python("raise SystemExit(3)"))
-    webhook, command = await Notifier(lambda: settings).send_test()
+    webhook, command = await send_test(settings)
     assert (webhook.step, webhook.outcome, webhook.text) == (
         AlertChannel.WEBHOOK,
         Outcome.OK,
@@ -299,50 +201,16 @@ async def test_command_that_cannot_run_fails_with_the_reason(command: str, reaso
     assert (result.outcome, reason in result.text) == (Outcome.FAILED, True)
 
 
-async def test_incident_of_a_monitored_cluster_reaches_the_webhook(chat: Chat) -> None:
-    cluster = ClusterWithMonitor(AlertSettings())
-    async with notifying(AlertSettings(webhook=chat.url)) as alerting:
-        alerting.follow(cluster.monitor)
-        cluster.run(20, but=("node3",))
-        active = await chat.bodies.get()
-        cluster.run(20)
-        resolved = await chat.bodies.get()
-    assert (active["status"], active["cluster"], active["severity"]) == ("active", "Test", "warning")
-    assert str(active["summary"]).startswith("node3 is stopped.")
-    assert (resolved["status"], resolved["id"], resolved["since"]) == ("resolved", active["id"], active["since"])
-
-
-async def test_each_of_several_gateways_reports_that_its_recording_failed(
-    chat: Chat, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(Monitor, "recording", RecordingStatus(problem="disk full"))
-    cluster = ClusterWithMonitor(AlertSettings())
-    async with notifying(AlertSettings(webhook=chat.url), is_sending=lambda: False) as alerting:
-        alerting.follow(cluster.monitor)
-        cluster.run(20, but=("node3",))
-        assert (await chat.bodies.get())["summary"] == "Not recording: disk full."
-    assert chat.bodies.empty()
-
-
 async def test_command_needs_no_disk_space(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", "no-such-folder")
     result = await result_of_test(AlertSettings(command=python("import json, sys; json.load(sys.stdin)")))
     assert result.outcome is Outcome.OK
 
 
-async def test_unexpected_error_of_one_delivery_ends_no_other(
-    chat: Chat, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
-) -> None:
-    def record(notification: Notification) -> dict[str, str | None]:
-        if notification is LOST:
-            raise RuntimeError(KEY)
-        return notification_record(notification)
+async def test_unexpected_error_is_reported_without_its_message(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
+    def record(_notification: Notification) -> None:
+        raise RuntimeError(KEY)
 
     monkeypatch.setattr(notifications, "notification_record", record)
-    clock = SleepClock()
-    async with running(AlertSettings(webhook=chat.url), now_ns=clock.now_ns, sleep=clock.sleep) as notifier:
-        notifier.send(LOST)
-        notifier.send(RESOLVED)
-        assert (await asyncio.wait_for(chat.bodies.get(), 60))["status"] == "resolved"
-    assert "internal error (RuntimeError)" in caplog.text
-    assert KEY not in caplog.text
+    result = await result_of_test(AlertSettings(webhook=chat.url))
+    assert result.text == "Delivery failed because of an internal error (RuntimeError)."

@@ -15,7 +15,7 @@ import pytest
 from helios_desktop.core.config.resolve import ResolveError, _secret_in
 from helios_desktop.core.config.toml_file import FileError, read_config_text, write_atomically
 from helios_desktop.core.journal.database import open_journal
-from helios_desktop.core.monitor.notifications import _DeliveryError, _run
+from helios_desktop.core.monitor.notifications import DeliveryError, _run
 from helios_desktop.core.system import root
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.files import WriterLock
@@ -117,7 +117,7 @@ async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) 
     (tmp_path / "link").symlink_to(file)
     with pytest.raises(FileError, match="another user can change"):
         read_config_text(tmp_path / "link")
-    with pytest.raises(_DeliveryError, match="another user can change"):
+    with pytest.raises(DeliveryError, match="another user can change"):
         await _run(str(file), {})
     with pytest.raises(ConfigError, match="another user can change"):
         read_config(file, {}, {})

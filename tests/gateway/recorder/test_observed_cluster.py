@@ -31,7 +31,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.notifications import Notification, Notifier
+from helios_desktop.core.monitor.notifications import Notification
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings.state_at import position_at
@@ -500,14 +500,16 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
 
     sent = asyncio.Queue[Notification]()
     monkeypatch.setattr(observed_cluster, "watch", fail)
-    monkeypatch.setattr(Notifier, "send", lambda _notifier, notification: sent.put_nowait(notification))
+    monkeypatch.setattr("helios_desktop.core.monitor.notifier.deliver", lambda *arguments: sent.put(arguments[-1]))
+    (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
     monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
     monkeypatch.setattr("helios_desktop.core.cluster.alerts.DELAYS_S", {"observer_lost": 0.0})
     # With NATS, a gateway that does not observe usually leaves the alerts to the one that does.
     for nats in (None, NatsAccess(("nats://localhost",))):
+        monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / f"with-nats-{nats is not None}"))
         cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), SettingsFile(tmp_path), nats)
         async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
-            assert (await sent.get()).id == "orders-observer_lost"
+            assert (await sent.get()).id.startswith("orders-observer_lost-")
 
 
 async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(

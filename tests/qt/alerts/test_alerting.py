@@ -37,7 +37,7 @@ class World:
     def __init__(self, folder: Path) -> None:
         self.settings = LiveSettings(SettingsFile(folder))
         self.fleet = Fleet(_watch, _serve)
-        self.alerting = Alerting(self.fleet, self.settings)
+        self.alerting = Alerting(self.fleet, self.settings, folder)
         self.notified: list[ClusterAlert] = []
         self.alerting.notified.connect(self.notified.append)
 

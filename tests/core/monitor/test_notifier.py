@@ -1,0 +1,235 @@
+"""Each alert and its end arrive at least once: over a real HTTP server, and across restarts and take-overs."""
+
+import errno
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+from aiohttp import web
+
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.monitor import notification_log
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.notifications import AlertChannel
+from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.tasks import in_background
+from tests.core.cluster.scene import NS
+from tests.core.monitor.test_alerting import DAY, NIGHT, ClusterWithMonitor
+from tests.core.monitor.test_notifications import KEY, Chat, chat, environment, python
+from tests.gateway.served import until
+
+__all__ = ["chat", "environment"]
+
+
+@asynccontextmanager
+async def running(settings: AlertSettings, path: Path | None = None) -> AsyncIterator[ClusterWithMonitor]:
+    cluster = ClusterWithMonitor(settings, path)
+    async with in_background(cluster.notifier.run(), "notifier"):
+        yield cluster
+
+
+async def delivered(cluster: ClusterWithMonitor, chat: Chat) -> list[dict[str, Any]]:
+    """Wait until nothing is due, and return what has arrived since the last call."""
+    await until(lambda: not cluster.notifier.due_count(AlertChannel.WEBHOOK))
+    return [chat.bodies.get_nowait() for _ in range(chat.bodies.qsize())]
+
+
+def statuses(bodies: list[dict[str, Any]]) -> list[str]:
+    return [body["status"] for body in bodies]
+
+
+async def test_each_incident_has_its_own_id_which_its_end_repeats(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        for _incident in range(2):
+            cluster.run(20, but=("node3",))
+            cluster.run(90)
+        bodies = await delivered(cluster, chat)
+    assert statuses(bodies) == ["active", "resolved"] * 2
+    first, first_end, second, second_end = bodies
+    assert first["summary"].startswith("node3 is stopped.")
+    assert (first["id"], first["since"]) == (first_end["id"], first_end["since"])
+    assert first["id"] != second["id"] == second_end["id"]
+
+
+async def test_failing_webhook_is_retried_for_as_long_as_it_takes(chat: Chat, caplog: pytest.LogCaptureFixture) -> None:
+    chat.rejected = ""
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(20)
+        await until(lambda: sum(cluster.slept_s) > 900)
+        (problem,) = cluster.notifier.problems
+        assert problem.startswith("Webhook: 127.0.0.1 rejected the notification (400 Bad Request).")
+        chat.rejected = None
+        assert statuses(await delivered(cluster, chat))[-2:] == ["active", "resolved"]
+        assert cluster.notifier.problems == ()
+    assert len(caplog.messages) == 1
+    assert KEY not in caplog.text
+
+
+async def test_retry_after_is_respected(chat: Chat) -> None:
+    chat.responses += [web.Response(status=503), web.Response(status=429, headers={"Retry-After": "40"})]
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        assert statuses(await delivered(cluster, chat)) == ["active"] * 3
+    first_s, second_s = cluster.slept_s
+    assert first_s < 40 <= second_s
+
+
+async def test_notification_that_is_always_rejected_keeps_back_no_other(chat: Chat) -> None:
+    chat.rejected = "node3 is"
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(90)
+        cluster.run(20, but=("node2",))
+        while not (await chat.bodies.get())["summary"].startswith("node2"):
+            pass
+
+
+async def test_broken_webhook_does_not_delay_the_command(tmp_path: Path) -> None:
+    got = tmp_path / "got"
+    command = python("import sys; open(sys.argv[1], 'a').write(sys.stdin.read() + '\\n')", got)
+    async with running(AlertSettings(webhook="http://127.0.0.1:1/", command=command)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(20)
+        await until(lambda: not cluster.notifier.due_count(AlertChannel.COMMAND))
+    assert statuses([json.loads(line) for line in got.read_text().splitlines()]) == ["active", "resolved"]
+
+
+@pytest.mark.parametrize("is_disk_full", [False, True])
+async def test_end_is_sent_after_a_restart(
+    chat: Chat, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_disk_full: bool
+) -> None:
+    def no_space(_file: AtomicFile) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    settings, path = AlertSettings(webhook=chat.url), tmp_path / "alerts" / "prod.json"
+    async with running(settings, path) as cluster:
+        cluster.run(1)
+        await until(path.exists)
+        if is_disk_full:
+            monkeypatch.setattr(AtomicFile, "sync", no_space)
+        cluster.run(20, but=("node3",))
+        (active,) = await delivered(cluster, chat)
+    async with running(settings, path) as cluster:
+        cluster.run(10)
+        assert await delivered(cluster, chat) == []
+        cluster.run(10)
+        (resolved,) = await delivered(cluster, chat)
+    assert (resolved["status"], resolved["id"]) == ("resolved", active["id"])
+    assert "Its end was not observed" in resolved["text"]
+    assert KEY not in path.read_text()
+
+
+async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_path: Path) -> None:
+    settings, path = AlertSettings(webhook=chat.url), tmp_path / "prod.json"
+    async with running(settings, path) as cluster:
+        cluster.run(20, but=("node3",))
+        (active,) = await delivered(cluster, chat)
+    async with running(settings, path) as cluster:
+        cluster.run(60, but=("node3",))
+        assert await delivered(cluster, chat) == []
+        cluster.run(20)
+        (resolved,) = await delivered(cluster, chat)
+    assert resolved["id"] == active["id"]
+    assert resolved["summary"].startswith("node3 was stopped")
+
+
+async def test_alert_of_an_earlier_run_does_not_end_while_nothing_is_known(chat: Chat, tmp_path: Path) -> None:
+    settings, path = AlertSettings(webhook=chat.url), tmp_path / "prod.json"
+    async with running(settings, path) as cluster:
+        cluster.run(20, but=("node3",))
+        await delivered(cluster, chat)
+    async with running(settings, path) as cluster:
+        cluster.alerting.stop()
+        cluster.wait(30)
+        cluster.alerting.follow(cluster.monitor)
+        cluster.wait(120)
+        assert "resolved" not in statuses(await delivered(cluster, chat))
+
+
+async def test_what_was_due_is_sent_after_a_restart(chat: Chat, tmp_path: Path) -> None:
+    path = tmp_path / "prod.json"
+    async with running(AlertSettings(webhook="http://127.0.0.1:1/"), path) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(20)
+        await until(lambda: bool(cluster.notifier.problems))
+    async with running(AlertSettings(webhook=chat.url), path) as cluster:
+        assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
+
+
+async def test_damaged_log_is_replaced(chat: Chat, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    path = tmp_path / "prod.json"
+    path.write_text('{"a": {"kind": 7')
+    async with running(AlertSettings(webhook=chat.url), path) as cluster:
+        cluster.run(20, but=("node3",))
+        (active,) = await delivered(cluster, chat)
+    assert "is ignored" in caplog.text
+    assert list(json.loads(path.read_text())) == [active["id"]]
+
+
+@pytest.mark.parametrize("was_delivered", [False, True])
+async def test_gateway_that_takes_over_sends_only_what_is_missing(chat: Chat, *, was_delivered: bool) -> None:
+    async with running(AlertSettings(webhook=chat.url if was_delivered else "http://127.0.0.1:1/")) as first:
+        first.run(20, but=("node3",))
+        if was_delivered:
+            await delivered(first, chat)
+    async with running(AlertSettings(webhook=chat.url)) as second:
+        second.is_sending = False
+        second.notifier.merge(first.notifier.shared_log)
+        second.run(20, but=("node3",))
+        second.run(20)
+        assert await delivered(second, chat) == []
+        second.is_sending = True
+        second.run(1)
+        bodies = await delivered(second, chat)
+    assert statuses(bodies) == ["active", "resolved"][was_delivered:]
+    assert {body["id"] for body in bodies} == set(first.notifier.shared_log)
+
+
+async def test_each_of_several_gateways_reports_that_its_recording_failed(
+    chat: Chat, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Monitor, "recording", RecordingStatus(problem="disk full"))
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.is_sending = False
+        cluster.run(20, but=("node3",))
+        assert [body["summary"] for body in await delivered(cluster, chat)] == ["Not recording: disk full."]
+        assert cluster.notifier.shared_log == {}
+
+
+async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
+    chat: Chat, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(notification_log, "REPEAT_NS", 100 * NS)
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        bodies = []
+        for _part in range(5):
+            cluster.run(50, but=("node3",))
+            bodies += await delivered(cluster, chat)
+        assert len(bodies) == 1
+        cluster.run(20)
+        for _part in range(5):
+            cluster.wait(50)
+            bodies += await delivered(cluster, chat)
+    bodies = [body for body in bodies if "observer_lost" in body["id"]]
+    assert [body["repeat"] for body in bodies] == [0, 1, 2]
+    assert len({body["id"] for body in bodies}) == 1
+    assert bodies[-1]["text"].startswith("Reminder: Test: No data from any")
+
+
+async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url, quiet_hours="22:00-07:00")) as cluster:
+        cluster.run(20, but=("node1",))
+        await delivered(cluster, chat)
+        cluster.clock = NIGHT
+        for stopped in ((), ("node2",), (), ("node3",)):
+            cluster.run(90, but=stopped)
+        assert await delivered(cluster, chat) == []
+        cluster.clock = DAY
+        cluster.run(1, but=("node3",))
+        bodies = await delivered(cluster, chat)
+    assert [(body["summary"][:5], body["status"]) for body in bodies] == [("node1", "resolved"), ("node3", "active")]
