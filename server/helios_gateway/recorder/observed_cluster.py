@@ -210,6 +210,11 @@ class ObservedCluster:
         """Return when the cluster was last alive. There are no ticks while another gateway takes over."""
         return self._last_tick_s if self._stream is None or self._has_failed else self._stream.last_run_s
 
+    @property
+    def sharing_problem(self) -> str:
+        """Why this gateway is without NATS, and what to do; "" if it shares, or has no NATS. It names addresses."""
+        return "" if self._stream is None else self._stream.problem
+
     def members(self) -> tuple[str, ...]:
         """Return the names of all members that are known."""
         return self._members
