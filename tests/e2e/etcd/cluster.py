@@ -204,10 +204,13 @@ class Cluster:
             member = EtcdMember(f"n{number}", folder, certificates, options)
             self.members[member.name] = member
 
-    async def start(self) -> None:
-        """Start all members, and wait until they have a leader."""
+    async def start(self, *, has_proxies: bool = True) -> None:
+        """Start all members, and wait until they have a leader. Without proxies, nothing can be delayed or dropped."""
         for member in self.members.values():
-            await self._network.add(member.peer_port, member.own_peer_port)
+            if has_proxies:
+                await self._network.add(member.peer_port, member.own_peer_port)
+            else:
+                member.own_peer_port = member.peer_port
             member.start(self._initial_cluster, "new")
         await self.wait_for_leader()
 

@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 import aiohttp
 import nats
@@ -41,7 +41,7 @@ latency_s = 1.0
 """
 
 
-class _Process:
+class ServerProcess:
     """A program that a test starts, freezes and kills."""
 
     def __init__(self, name: str, folder: Path, environment: Mapping[str, str]) -> None:
@@ -87,7 +87,7 @@ class _Process:
             self._process.wait()
 
 
-class NatsServer(_Process):
+class NatsServer(ServerProcess):
     """A NATS server with JetStream."""
 
     def __init__(self, folder: Path) -> None:
@@ -104,7 +104,7 @@ class NatsServer(_Process):
         self.send(signal.SIGHUP)
 
 
-class SharingGateway(_Process):
+class SharingGateway(ServerProcess):
     """A gateway with its own recordings. All gateways have the same accounts."""
 
     def __init__(self, name: str, folder: Path, source: str, nats: NatsServer, accounts: Path) -> None:
@@ -219,6 +219,29 @@ class Client:
             self.shared = seq
 
 
+P = TypeVar("P", bound=ServerProcess)
+
+
+async def find_holder(server: NatsServer, gateways: Sequence[P]) -> P:
+    """Wait until one of the gateways holds the lease of a cluster, and return it."""
+    client = await nats.connect(f"nats://127.0.0.1:{server.port}")
+    stream = client.jetstream()
+    by_pid = {str(gateway.pid): gateway for gateway in gateways if gateway.is_running}
+    try:
+        while True:
+            for info in await stream.streams_info():
+                name = info.config.name or ""
+                if name.endswith("-lease"):
+                    with contextlib.suppress(NotFoundError):
+                        value = (await (await stream.key_value(name.removeprefix("KV_"))).get("holder")).value
+                        _host, pid, _id = (value or b"").decode().split()
+                        if pid in by_pid:
+                            return by_pid[pid]
+            await asyncio.sleep(0.05)
+    finally:
+        await client.close()
+
+
 @dataclass
 class Fleet:
     """The gateways, and the clients that compare what they get from them."""
@@ -261,22 +284,7 @@ class Fleet:
 
     async def holder(self) -> SharingGateway:
         """Wait until a gateway observes the cluster, and return it."""
-        client = await nats.connect(f"nats://127.0.0.1:{self.nats.port}")
-        stream = client.jetstream()
-        by_pid = {str(gateway.pid): gateway for gateway in self.gateways if gateway.is_running}
-        try:
-            while True:
-                for info in await stream.streams_info():
-                    name = info.config.name or ""
-                    if name.endswith("-lease"):
-                        with contextlib.suppress(NotFoundError):
-                            value = (await (await stream.key_value(name.removeprefix("KV_"))).get("holder")).value
-                            _host, pid, _id = (value or b"").decode().split()
-                            if pid in by_pid:
-                                return by_pid[pid]
-                await asyncio.sleep(0.05)
-        finally:
-            await client.close()
+        return await find_holder(self.nats, self.gateways)
 
     async def take_over_s(self) -> float:
         """Wait until a client gets something that another gateway observes, and return how long that took."""
