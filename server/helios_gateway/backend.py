@@ -19,6 +19,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeStatistics,
 )
+from helios_gateway.readiness import ClusterReadiness
 
 JsonObject = dict[str, Any]
 NO_STATUS: Final = ServerError("Failed to retrieve cluster status")
@@ -159,6 +160,9 @@ class ClusterBackend(Protocol):
 
     def checkpoint(self) -> Any:
         """Return what a client must know before the next `Observed`, as a JSON value."""
+
+    def readiness(self) -> ClusterReadiness | None:
+        """Return whether the cluster is observed, recorded and alerted about; None for a simulation."""
 
     def overview(self) -> Any:
         """Return what the web page shows, as a JSON value."""

@@ -240,7 +240,7 @@ class Gateway:
             if isinstance(self.cluster, SimulatedCluster)
             else None
         )
-        self.health = GatewayHealth(tuple(clusters.values()))
+        self.health = GatewayHealth(clusters)
         self._health_routes = HealthRoutes(self.health, self._auth, self.access, self.metrics, self._gauges)
         self._members_changed = asyncio.Event()
         self._nodes_without_port: set[str] = set()
@@ -367,7 +367,7 @@ class Gateway:
             sockets={label: hub.client_count(node) for label, (hub, node) in nodes.items()},
             connections=len(self.client_limits.connections),
             running={label: hub.cluster.is_running(node) for label, (hub, node) in nodes.items()},
-            is_ready=not self.health.not_ready_reason(),
+            is_ready=self.health.is_ready(),
         )
 
     def _on_task_failed(self, error: BaseException) -> None:

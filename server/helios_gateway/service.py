@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any, Final
 
 from helios_desktop.core.config.setting_schema import settings_of
+from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.process import tune
 from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway import logs
@@ -25,9 +26,12 @@ from helios_gateway.config.checks import ANY_ADDRESS, check_config, check_exposu
 from helios_gateway.config.reading import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_gateway.config.schema import Config, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.recorder.heartbeat import send_heartbeats
 from helios_gateway.recorder.observed_cluster import SourceError, open_clusters
 
 _SEND_TIMEOUT_S: Final = 0.1
+_STATUS_PERIOD_S: Final = 1.0
+_SERVING: Final = "serving"
 _PINGS_PER_DEADLINE: Final = 2
 """As sd_watchdog_enabled(3) recommends."""
 _SHUTDOWN_S: Final = 5.0
@@ -113,7 +117,7 @@ class GatewayService:
         with self._signals():
             async with self._gateway.serving():
                 announce()
-                self._notifier.send(READY=1, STATUS="serving")
+                self._notifier.send(READY=1, STATUS=_SERVING)
                 try:
                     await run_until_first_end(
                         self._serve_until_stopped(), self._gateway.failed.wait(), *self._background()
@@ -163,10 +167,25 @@ class GatewayService:
             _log.warning("restart the gateway to apply changes to %s", names)
 
     def _background(self) -> Iterator[Coroutine[Any, Any, Any]]:
+        yield self._report_status()
+        # A simulation must not keep the dead man's switch of this user's real gateway quiet.
+        if self._gateway.health.readiness():
+            yield send_heartbeats(SettingsFile(), self._gateway.health.is_ready)
         if self._certificates is not None:
             yield self._certificates.watch()
         if self._notifier.watchdog_s is not None:
             yield self._ping_watchdog(self._notifier.watchdog_s / _PINGS_PER_DEADLINE)
+
+    async def _report_status(self) -> None:
+        """Show the first problem in `systemctl status`."""
+        shown = _SERVING
+        while True:
+            await asyncio.sleep(_STATUS_PERIOD_S)
+            first, *others = self._gateway.health.report()[1] or [_SERVING]
+            status = f"{first} ({len(others)} more in /readyz)" if others else first
+            if status != shown and not self._stop.is_set():
+                self._notifier.send(STATUS=status)
+                shown = status
 
     async def _ping_watchdog(self, period_s: float) -> None:
         """Notify the watchdog while the event loop and the cluster are running."""

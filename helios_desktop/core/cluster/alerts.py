@@ -68,8 +68,8 @@ def seems_over(key: AlertKey, state: ClusterState) -> bool:
         return True
     if kind == "observer_lost":
         if subject in state.observers:
-            return _is_reporting(state.observers[subject])
-        return any(map(_is_reporting, state.observers.values()))
+            return is_reporting(state.observers[subject])
+        return any(map(is_reporting, state.observers.values()))
     incidents = [incident for incident in state.open_incidents if incident.severity > Severity.NOTICE]
     member = state.health.members.get(subject)
     if state.health.level in {Health.UNKNOWN, Health.CRITICAL}:
@@ -103,14 +103,14 @@ def _ended_incidents(state: ClusterState, events: Iterable[Event]) -> Iterator[t
             yield ("incident", incident.subject), EndedCondition(incident.sentence, state.now_ns)
 
 
-def _is_reporting(observer: ObserverState) -> bool:
+def is_reporting(observer: ObserverState) -> bool:
     """Return whether the server reports on its node at present, even if only that the node is stopped."""
     return observer.phase in RECEIVING and (not observer.is_stale or observer.report.stopped is not None)
 
 
 def _is_missing(observer: ObserverState) -> bool:
     """Return whether reports should arrive and do not. A server that never sent a status may have none to send."""
-    if _is_reporting(observer):
+    if is_reporting(observer):
         return False
     is_due = observer.topics[Topic.STATUS].requested and observer.last_status_ns is not None
     return observer.phase not in RECEIVING or is_due

@@ -163,6 +163,17 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
             example='"/usr/local/bin/page --team raft"',
         ),
     ] = ""
+    heartbeat: Annotated[
+        str,
+        Meta(pattern=rf"\A({_WEB_URL})?\Z"),
+        setting_info(
+            "Heartbeat",
+            "helios-gateway posts to this URL every minute while it observes, records and delivers. Keep it secret.",
+            synonyms="dead man's switch, Healthchecks, watchdog, ping",
+            example='"https://hc-ping.com/KEY"',
+            is_secret=True,
+        ),
+    ] = ""
     clusters: Annotated[
         Mapping[str, frozenset[AlertKind]],
         setting_info(
@@ -175,8 +186,8 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
     ] = {}
 
     def __repr__(self) -> str:
-        # The webhook's URL is a secret, and the arguments of the command can contain one.
-        fields = (name for name in self.__struct_fields__ if name not in {"webhook", "command"})
+        # The URLs are secrets, and the arguments of the command can contain one.
+        fields = (name for name in self.__struct_fields__ if name not in {"webhook", "command", "heartbeat"})
         return f"AlertSettings({', '.join(f'{name}={getattr(self, name)!r}' for name in fields)})"
 
     def notifies(self, kind: AlertKind, saved_id: str) -> bool:

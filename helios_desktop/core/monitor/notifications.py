@@ -10,8 +10,8 @@ import re
 import shlex
 import shutil
 import time
-from collections.abc import Mapping
-from contextlib import closing, suppress
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
 from enum import StrEnum
 from http.client import responses
 from pathlib import Path
@@ -120,9 +120,23 @@ def channels_of(settings: AlertSettings) -> dict[AlertChannel, str]:
 
 async def deliver(channel: AlertChannel, settings: AlertSettings, notification: Notification) -> str:
     """Send a notification once, to a channel that is set. Return a sentence about that. Raises `DeliveryError`."""
+    with _hiding_internal_errors():
+        target, record = channels_of(settings)[channel], notification_record(notification)
+        if channel is AlertChannel.COMMAND:
+            return await _run(target, record)
+        return await _post(target, {**record, "text": _for_chat(str(record["text"]))})
+
+
+async def send_heartbeat(url: str) -> None:
+    """Post an empty JSON object once. Raises `DeliveryError`."""
+    with _hiding_internal_errors():
+        await _post(url, {})
+
+
+@contextmanager
+def _hiding_internal_errors() -> Iterator[None]:
     try:
-        send = _post if channel is AlertChannel.WEBHOOK else _run
-        return await send(channels_of(settings)[channel], notification_record(notification))
+        yield
     except DeliveryError:
         raise
     except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
@@ -197,7 +211,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
         address = Address("https" if url.scheme == "https" else "http", url.host or "", url.port or 80)
     except ValueError:
         raise DeliveryError("The URL of the webhook is invalid.", "Copy it again.") from None
-    body = msgspec.json.encode({**record, "text": _for_chat(str(record["text"]))})
+    body = msgspec.json.encode(record)
     proxy = None
     try:
         proxy = proxy_of(address)

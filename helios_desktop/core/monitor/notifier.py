@@ -103,6 +103,11 @@ class Notifier:
         failures = (f"{channel_name(channel)}: {text}" for channel, text in self._failures.items())
         return tuple(filter(None, (*failures, self._save_problem)))
 
+    @property
+    def due_counts(self) -> dict[str, int]:
+        """The `due_count` of each channel that is set."""
+        return {channel: self.due_count(channel) for channel in channels_of(self._settings())}
+
     def due_count(self, channel: AlertChannel) -> int:
         """Return for how many alerts this process has a notification that the channel has not accepted yet."""
         return len(self._due(channel))

@@ -136,10 +136,14 @@ class AccessPolicy:
             403, "Proxy not allowed: set behind_proxy = true in [server] of the gateway's configuration"
         )
 
+    def has_allowed_host(self, request: web.Request) -> bool:
+        """Return whether the Host header names this gateway. After DNS rebinding, it names the attacker's site."""
+        host = _host_of(f"//{request.headers.get(hdrs.HOST, '')}")
+        return is_loopback(host) or host in self._hosts
+
     def reject_site(self, request: web.Request) -> web.Response | None:
         """Return a response that rejects an unknown Host (DNS rebinding) or Origin, otherwise None."""
-        host = _host_of(f"//{request.headers.get(hdrs.HOST, '')}")
-        if not is_loopback(host) and host not in self._hosts:
+        if not self.has_allowed_host(request):
             self._rejections.count_rejection(
                 "host", self.address(request), "the Host header of a request is not allowed"
             )

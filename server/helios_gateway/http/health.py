@@ -1,16 +1,17 @@
 """Health checks for probes (`/healthz` and `/readyz`, without a token) and metrics for Prometheus (`/metrics`)."""
 
 import asyncio
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Container, Mapping
 from typing import TYPE_CHECKING, Final
 
 from aiohttp import hdrs, web
 
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.access import AccessPolicy, authorize
+from helios_gateway.admission.access import AccessPolicy, authorize, header_token
 from helios_gateway.backend import ClusterBackend
 from helios_gateway.metrics.counters import Gauges, Metrics
+from helios_gateway.readiness import Check, ClusterReadiness
 
 if TYPE_CHECKING:
     from helios_gateway.metrics.prometheus import Exposition
@@ -19,7 +20,7 @@ HEALTH_PATH: Final = "/healthz"
 READY_PATH: Final = "/readyz"
 METRICS_PATH: Final = "/metrics"
 PROBE_PATHS: Final = frozenset({HEALTH_PATH, READY_PATH})
-"""Allowed under any host name, because a probe may use any. The responses contain nothing confidential."""
+"""Allowed under any host name, because a probe may use any. Only those who can watch get names and reasons."""
 STALL_TIMEOUT_S: Final = 2.0
 """If the cluster's time has not advanced for this long, the gateway is not healthy."""
 
@@ -27,23 +28,47 @@ STALL_TIMEOUT_S: Final = 2.0
 class GatewayHealth:
     """The health of the gateway. `is_draining` and `has_failed` are set from outside."""
 
-    def __init__(self, clusters: Collection[ClusterBackend]) -> None:
+    def __init__(self, clusters: Mapping[str, ClusterBackend]) -> None:
         self._clusters = clusters
         self.is_draining = False
         self.has_failed = False
 
     def is_alive(self) -> bool:
         """Return whether the time of all clusters advances, or is paused on request. Call it from the event loop."""
-        last_tick_s = min(cluster.last_tick_s for cluster in self._clusters)
+        last_tick_s = min(cluster.last_tick_s for cluster in self._clusters.values())
         return not self.has_failed and asyncio.get_running_loop().time() - last_tick_s <= STALL_TIMEOUT_S
 
-    def not_ready_reason(self) -> str:
-        """Return why the gateway does not accept new clients, or "" if it does."""
+    def readiness(self) -> dict[str, ClusterReadiness]:
+        """Return the readiness of each real cluster, by its name."""
+        return {name: one for name, cluster in self._clusters.items() if (one := cluster.readiness()) is not None}
+
+    def report(self, excluded: Container[str] = (), *, has_details: bool = True) -> tuple[bool, list[str]]:
+        """Return whether the gateway is ready, and one line per problem.
+
+        excluded:    checks that are ignored
+        has_details: False leaves out names and reasons, which can contain addresses
+        """
+        if reason := self._why_not_serving():
+            return False, [reason]
+        problems = {name: one.problems for name, one in self.readiness().items()}
+        is_ready, lines = True, []
+        for check in Check:
+            failed = [f"{name}: {found[check]}" for name, found in problems.items() if check in found]
+            if failed and check not in excluded:
+                is_ready &= not check.is_required
+                lines += failed if has_details else [f"Not {check}: {len(failed)} of {len(problems)} clusters"]
+        return is_ready, lines
+
+    def is_ready(self) -> bool:
+        """Return whether the gateway serves clients, and observes, records and delivers for every cluster."""
+        return self.report()[0]
+
+    def _why_not_serving(self) -> str:
         if self.is_draining:
             return "The gateway is stopping"
         if not self.is_alive():
             return "The cluster is stalled"
-        for cluster in self._clusters:
+        for cluster in self._clusters.values():
             # A gateway that watches a real cluster is needed most when all nodes are down.
             if not cluster.observations_protocol and not any(map(cluster.is_running, cluster.members())):
                 return "No node of the cluster is running"
@@ -85,9 +110,12 @@ class HealthRoutes:
     async def _live(self, _request: web.Request) -> web.StreamResponse:
         return http_protocol.text(200, "ok")
 
-    async def _ready(self, _request: web.Request) -> web.StreamResponse:
-        reason = self._health.not_ready_reason()
-        return http_protocol.text(503, reason) if reason else http_protocol.text(200, "ready")
+    async def _ready(self, request: web.Request) -> web.StreamResponse:
+        claims = self._auth.check(token) if (token := header_token(request)) else None
+        is_local = self._access.is_local(request) and self._access.has_allowed_host(request)
+        has_details = is_local or (claims is not None and self._access.can_watch(claims))
+        is_ready, lines = self._health.report(request.query.getall("exclude", ()), has_details=has_details)
+        return http_protocol.text(200 if is_ready else 503, "\n".join(["ready", *lines] if is_ready else lines))
 
     async def _get_metrics(self, request: web.Request) -> web.StreamResponse:
         if not self._access.is_local(request):

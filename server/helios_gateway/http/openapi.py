@@ -361,7 +361,7 @@ OPERATIONS: Final = (
         "get",
         "Readiness probe",
         security=(),
-        errors={503: "The gateway is stopping, or the cluster is stalled"},
+        errors={503: "The gateway is stopping, or does not observe, record or deliver; one line per problem"},
     ),
     Operation(
         (METRICS_PATH,),

@@ -21,6 +21,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, retention_l
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.setting_reader import Mistake
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
 from helios_desktop.core.journal.paths import journal_folder
@@ -46,7 +47,7 @@ from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint
 from helios_desktop.core.recordings.saving import Creator, save
-from helios_desktop.core.system.tasks import Tasks, keep_running
+from helios_desktop.core.system.tasks import FIRST_PAUSE_S, MAX_PAUSE_S, Tasks, keep_running
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 from helios_gateway.backend import (
@@ -60,6 +61,8 @@ from helios_gateway.backend import (
     SharedMessage,
 )
 from helios_gateway.config.schema import ClusterSettings
+from helios_gateway.readiness import Check, ClusterReadiness
+from helios_gateway.recorder.checks import STARTING, why_not_delivering, why_not_observing, why_not_recording
 from helios_gateway.recorder.nats.access import NatsAccess, find_access
 from helios_gateway.recorder.overview import Overview, WatchedSimulation
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -153,6 +156,8 @@ class ObservedCluster:
         self._running: frozenset[str] = frozenset()
         self._last_tick_s = math.inf
         self._has_failed = False
+        self._unstable_until_s = -math.inf
+        self._mistakes: Sequence[Mistake] = ()
         self.notifier: Notifier | None = None
         """None before `run`."""
         self._stream: SharedStream | None = None
@@ -163,8 +168,8 @@ class ObservedCluster:
 
     async def run(self) -> None:
         """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
-        settings, mistakes = self._settings.read()
-        for mistake in mistakes:
+        settings, self._mistakes = self._settings.read()
+        for mistake in self._mistakes:
             _log.warning("%s, line %s: %s", self._settings.path, mistake.line, mistake.reason)
         relay = None if self._stream is None else self._stream.run
 
@@ -191,6 +196,9 @@ class ObservedCluster:
                 idle.cut_off(self._config.name, internal_error(error, idle.now_ns(), pause_s))
                 follow(idle)
                 self._has_failed, self._last_tick_s = True, math.inf
+                if pause_s > FIRST_PAUSE_S:
+                    # A monitor that keeps failing must not send a heartbeat between its failures.
+                    self._unstable_until_s = time.monotonic() + pause_s + MAX_PAUSE_S
                 self._update_members()
                 idle_task = idle_tasks.start(idle.run(), "idle monitor")
 
@@ -294,6 +302,25 @@ class ObservedCluster:
             config.environment,
             config.colour,
         )
+
+    def readiness(self) -> ClusterReadiness:
+        """Return whether the cluster is observed, recorded and alerted about, and what is known about it."""
+        monitor, notifier = self._monitor, self.notifier
+        if monitor is None or notifier is None:
+            return ClusterReadiness({check: STARTING for check in Check if check.is_required}, {})
+        state = monitor.state
+        checks = {
+            Check.OBSERVING: why_not_observing(state, monitor.now_ns()),
+            Check.RECORDING: why_not_recording(monitor.recording, state.now_ns),
+            Check.DELIVERING: why_not_delivering(notifier.problems, self._mistakes),
+        }
+        if self._has_failed or time.monotonic() < self._unstable_until_s:
+            checks[Check.OBSERVING] = checks[Check.RECORDING] = "Internal error. The log has the details."
+        if self._stream is not None:
+            checks[Check.SHARING] = self._stream.problem
+        if checks[Check.OBSERVING]:
+            return ClusterReadiness(checks, notifier.due_counts)
+        return ClusterReadiness(checks, notifier.due_counts, state.health, state.open_incidents)
 
     def overview(self) -> dict[str, Any] | None:
         """Return what the web page shows."""

@@ -319,6 +319,9 @@ class SimulatedCluster:
         """Return the body of `uptime`."""
         return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
 
+    def readiness(self) -> None:
+        """Return None: a simulation is not recorded, and has no alerts."""
+
     def overview(self) -> Any:
         """Return None. `WatchedSimulation` has an overview."""
 

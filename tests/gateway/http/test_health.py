@@ -34,7 +34,7 @@ async def figures(served: Served) -> dict[tuple[str, str], float]:
 
 async def test_health_checks_need_no_token_and_no_allowed_host(served: Served, until: Until) -> None:
     assert await ask(served, "/healthz", Host="10.1.2.3") == (200, "ok\n")
-    await until(lambda: served.gateway.health.not_ready_reason() == "")
+    await until(served.gateway.health.is_ready)
     assert await ask(served, "/readyz", Host="10.1.2.3") == (200, "ready\n")
 
 
@@ -77,7 +77,7 @@ async def test_paused_cluster_is_ready_and_stalled_cluster_is_not(serve: Serve) 
     async with serve() as served:
         await served.fault(fault="pause")
         assert await ask(served, "/readyz") == (200, "ready\n")
-        served.gateway.health._clusters = (Stalled(served.gateway.cluster),)
+        served.gateway.health._clusters = {"": Stalled(served.gateway.cluster)}
         assert await ask(served, "/readyz") == (503, "The cluster is stalled\n")
 
 

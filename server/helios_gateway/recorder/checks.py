@@ -1,0 +1,46 @@
+"""Finds out why a real cluster is not observed, recorded or alerted about. Each function returns "" if all is well."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from helios_desktop.core.cluster.alerts import is_reporting
+from helios_desktop.core.cluster.health import Writes
+from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
+from helios_desktop.core.config.setting_reader import Mistake
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.timestamps import NS
+
+STARTING: Final = "The gateway is starting."
+MAX_UNWRITTEN_NS: Final = 60 * NS
+"""A disk that hangs reports no error, so only the age of the last write shows it."""
+
+
+def why_not_observing(state: ClusterState, now_ns: int) -> str:
+    """A cluster is observed while a member reports, and also while its members are proved to be down."""
+    health = assess(state, now_ns)
+    is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))
+    if state.members and is_known and not is_state_old(state, now_ns):
+        return ""
+    return health.detail or health.headline
+
+
+def why_not_recording(status: RecordingStatus | None, now_ns: int) -> str:
+    """`status` is that of a running monitor, and `now_ns` the time of its last observation."""
+    if status is None:
+        return "Another process is recording this cluster. Stop it, or run the gateway as another user."
+    if status.problem:
+        return as_sentence(status.problem)
+    written_ns = max(status.until_ns or 0, status.started_ns or 0)
+    if written_ns and now_ns - written_ns > MAX_UNWRITTEN_NS:
+        return f"Nothing was written for {age_text(now_ns - written_ns)}. Check the disk."
+    return "" if status.is_recording else STARTING
+
+
+def why_not_delivering(failures: Sequence[str], mistakes: Sequence[Mistake]) -> str:
+    """Every mistake in the settings counts, because a misspelled key or section may have been meant as the webhook."""
+    if not mistakes:
+        return " ".join(failures)
+    where = f" in line {mistakes[0].line}" if mistakes[0].line else ""
+    return " ".join([*failures, f"settings.toml has a mistake{where}, so alerts may be off. The log has the details."])

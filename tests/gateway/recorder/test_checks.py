@@ -1,0 +1,158 @@
+"""Each way in which a gateway can go quiet or blind shows in `/readyz`."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.recorded import describe_run, journal_of, watch
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.admission.limits import Limits
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.readiness import Check
+from helios_gateway.recorder import observed_cluster
+from helios_gateway.recorder.checks import MAX_UNWRITTEN_NS, why_not_recording
+from helios_gateway.recorder.observed_cluster import ObservedCluster
+from helios_gateway.simulation.engine.faults import Stop
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.gateway.served import until
+
+ADMIN = Credentials("admin", "admin123")
+NOWHERE = ClusterConfig("billing", (parse_address("http://127.0.0.1:1"),), ADMIN)
+
+
+@pytest.fixture
+def nodes() -> SimulatedCluster:
+    return SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock())
+
+
+@pytest.fixture
+async def orders(
+    nodes: SimulatedCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[ClusterConfig]:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    gateway = Gateway({"": nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
+    async with gateway.serving():
+        yield ClusterConfig("orders", tuple(parse_address(port.url) for port in gateway.ports.values()), ADMIN)
+
+
+@asynccontextmanager
+async def serving(folder: Path, *configs: ClusterConfig) -> AsyncIterator[Gateway]:
+    clusters = {config.name: ObservedCluster(config, SettingsFile(folder)) for config in configs}
+    gateway = Gateway(clusters, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    async with gateway.serving():
+        yield gateway
+
+
+async def get(gateway: Gateway, path: str = "/readyz", **headers: str) -> tuple[int, str]:
+    async with aiohttp.ClientSession() as http, http.get(f"{gateway.ports[''].url}{path}", headers=headers) as response:
+        return response.status, (await response.text()).strip()
+
+
+async def only_problem(gateway: Gateway, text: str) -> str:
+    """Wait until the only problem contains `text`, and return the body of `/readyz`, which must fail."""
+    await until(lambda: [text in line for line in gateway.health.report()[1]] == [True])
+    status, body = await get(gateway)
+    assert status == 503
+    return body
+
+
+async def test_blind_cluster_is_named_only_to_those_who_can_watch(orders: ClusterConfig, tmp_path: Path) -> None:
+    async with serving(tmp_path, orders, NOWHERE) as gateway:
+        body = await only_problem(gateway, "Connection refused")
+        assert body.startswith("billing: Not observing: 127.0.0.1:1: Connection refused")
+        assert await get(gateway, Host="evil.example") == (503, "Not observing: 1 of 2 clusters")
+        admin = await log_in(gateway, "admin", "admin123")
+        viewer = await log_in(gateway, "viewer", "viewer123")
+        assert "billing" in (await get(gateway, Host="evil.example", Authorization=admin))[1]
+        assert "billing" not in (await get(gateway, Host="evil.example", Authorization=viewer))[1]
+        assert await get(gateway, "/readyz?exclude=recording&exclude=observing") == (200, "ready")
+        assert (await get(gateway, "/readyz?exclude=recording"))[0] == 503
+
+
+async def log_in(gateway: Gateway, username: str, password: str) -> str:
+    url, login = f"{gateway.ports[''].url}/api/auth/login", {"username": username, "password": password}
+    async with aiohttp.ClientSession() as http, http.post(url, json=login) as response:
+        return f"Bearer {(await response.json())['token']}"
+
+
+async def test_cluster_whose_members_are_all_down_is_observed(
+    orders: ClusterConfig, nodes: SimulatedCluster, tmp_path: Path
+) -> None:
+    async with serving(tmp_path, orders) as gateway:
+        await until(lambda: gateway.health.is_ready() and gateway.cluster.overview()["health"] == "healthy")
+        for node in nodes.members():
+            nodes.inject(Stop(node))
+        await until(lambda: not any(map(gateway.cluster.is_running, nodes.members())))
+        await until(lambda: gateway.cluster.overview()["writes"] == "stopped")
+        assert await get(gateway) == (200, "ready")
+
+
+async def test_not_ready_while_another_process_has_the_journal(orders: ClusterConfig, tmp_path: Path) -> None:
+    other = Recorder(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
+    await other.open()
+    async with serving(tmp_path, orders) as gateway:
+        try:
+            await only_problem(gateway, "orders: Not recording: Another process")
+        finally:
+            await other.close()
+        await until(gateway.health.is_ready)
+
+
+def test_disk_that_is_full_or_hangs_is_not_recording() -> None:
+    status = RecordingStatus(is_recording=True, until_ns=NS)
+    assert not why_not_recording(status, NS + MAX_UNWRITTEN_NS)
+    assert why_not_recording(status, 2 * NS + MAX_UNWRITTEN_NS).startswith("Nothing was written for 1")
+    assert why_not_recording(RecordingStatus(problem="disk full"), NS) == "Disk full."
+
+
+async def test_not_ready_while_the_webhook_fails(
+    orders: ClusterConfig, nodes: SimulatedCluster, tmp_path: Path
+) -> None:
+    (tmp_path / "settings.toml").write_text('[alerts]\nwebhook = "http://127.0.0.1:1/SECRET"\n')
+    async with serving(tmp_path, orders) as gateway:
+        await until(gateway.health.is_ready)
+        for node in nodes.members()[1:]:
+            nodes.inject(Stop(node))
+        assert "SECRET" not in await only_problem(gateway, "orders: Not delivering: Webhook: Connection refused")
+        assert gateway.health.readiness()["orders"].due["webhook"] > 0
+
+
+@pytest.mark.parametrize("line", ['webhok = "https://chat/SECRET"', "webhook = https://chat/SECRET"])
+async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, tmp_path: Path, line: str) -> None:
+    (tmp_path / "settings.toml").write_text(f"[alerts]\n{line}\n")
+    async with serving(tmp_path, orders) as gateway:
+        assert "SECRET" not in await only_problem(gateway, "Not delivering: settings.toml has a mistake in line 2")
+
+
+async def test_monitor_that_keeps_failing_is_not_ready_between_its_failures(
+    orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    attempts = 0
+
+    async def fail_twice(*arguments: Any, **options: Any) -> None:
+        nonlocal attempts
+        attempts += 1
+        if attempts <= 2:
+            raise RuntimeError
+        await watch(*arguments, **options)
+
+    monkeypatch.setattr(observed_cluster, "watch", fail_twice)
+    asyncio.get_running_loop().set_exception_handler(lambda _loop, _context: None)
+    async with serving(tmp_path, orders) as gateway:
+        await until(lambda: gateway.cluster.is_running("node1"))
+        assert "Internal error" in gateway.health.readiness()["orders"].problems[Check.OBSERVING]
