@@ -95,20 +95,27 @@ class SharedMessage:
 
     This notice is sent twice: before the notices that result from the message, and after them.
 
-    stream:     identifies the stream of these messages
     number:     the number of the message in the stream
     is_applied: False the first time
     since_ns, until_ns: the time of the state before and after the message
     """
 
-    stream: str
     number: int
     since_ns: int
     until_ns: int
     is_applied: bool = False
 
 
-Notice = NodeEvent | NodeStopped | NodeStarted | NodeRemoved | StateInvalidated | Observed | SharedMessage
+@dataclass(frozen=True, slots=True)
+class StreamChanged:
+    """Further `SharedMessage`s are those of another stream, after the one with this number."""
+
+    stream: str
+    number: int
+
+
+SharingNotice = StreamChanged | SharedMessage
+Notice = NodeEvent | NodeStopped | NodeStarted | NodeRemoved | StateInvalidated | Observed | SharingNotice
 
 
 class ClusterBackend(Protocol):

@@ -1,12 +1,11 @@
 """Watches and records real clusters for `helios-gateway`, which serves them to any number of clients."""
 
 import asyncio
-import dataclasses
 import logging
 import math
 import random
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
 from importlib.util import find_spec
@@ -58,7 +57,7 @@ from helios_gateway.backend import (
     NodeStopped,
     Notice,
     Observed,
-    SharedMessage,
+    SharingNotice,
 )
 from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.readiness import Check, ClusterReadiness
@@ -164,21 +163,21 @@ class ObservedCluster:
         if nats is not None:
             from helios_gateway.recorder.nats import stream as shared_stream  # noqa: PLC0415 - needs an extra
 
-            self._stream = shared_stream.SharedStream(nats, config, self._apply_shared)
+            self._stream = shared_stream.SharedStream(nats, config, self._announce)
 
     async def run(self) -> None:
         """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
         settings, self._mistakes = self._settings.read()
         for mistake in self._mistakes:
             _log.warning("%s, line %s: %s", self._settings.path, mistake.line, mistake.reason)
-        relay = None if self._stream is None else self._stream.run
 
         def is_sending() -> bool:
             # If all gateways of a stream fail for the same reason, none of them observes.
-            return self._stream is None or self._stream.is_holder or self._has_failed
+            return self._stream is None or self._stream.is_holder or bool(self.sharing_problem) or self._has_failed
 
         async with notifying(self._config, journal_folder(), lambda: settings.alerts, is_sending) as alerting:
             self.notifier = alerting.notifier
+            relay = None if self._stream is None else partial(self._stream.run, alerting.notifier)
             idle_tasks = Tasks()
             idle_task: asyncio.Task[None] | None = None
 
@@ -237,7 +236,7 @@ class ObservedCluster:
 
     def is_running(self, node: str) -> bool:
         """Return whether the node reports a status at present."""
-        # A shared stream reports its own silence, and what its gateways send must not depend on their clocks.
+        # A silent stream is left within seconds, and what its gateways send must not depend on their clocks.
         monitor = self._monitor if self._stream is None else None
         is_stuck = monitor is not None and is_state_old(monitor.state, monitor.now_ns())
         return node in self._running and not is_stuck
@@ -248,8 +247,6 @@ class ObservedCluster:
 
     def status(self, node: str) -> Status | ServerError:
         """Return the last status of the node, or an error that says why there is none."""
-        if self._stream is not None and self._stream.problem:
-            return ServerError(self._stream.problem)
         observer = self._observer(node)
         report = None if observer is None else observer.report
         if report is None or report.status is None:
@@ -327,8 +324,7 @@ class ObservedCluster:
         if self._monitor is None:
             return None
         overview = self._overview.describe(self._monitor.state, self._monitor.now_ns())
-        problem = "" if self._stream is None else self._stream.problem
-        return {**overview, "detail": problem} if problem else overview
+        return {**overview, "detail": f"{overview['detail']} {self.sharing_problem}".strip()}
 
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
         """Write what was recorded in that time to a new file. Return False if that is nothing. Raises OSError."""
@@ -366,16 +362,9 @@ class ObservedCluster:
         self._update_members()
         self._notify(Observed(self.checkpoint(), is_checkpoint=True))
 
-    def _apply_shared(self, stream: str, number: int, content: Checkpoint | Sequence[Observation]) -> None:
-        """Apply a message that all gateways of this cluster get."""
-        if self._monitor is None or not content:
-            return
-        until_ns = content.at_ns if isinstance(content, Checkpoint) else content[-1].received_ns
-        message = SharedMessage(stream, number, self._monitor.state.now_ns, until_ns)
-        self._notify(message)
-        self._monitor.apply_relayed(content)
+    def _announce(self, notice: SharingNotice) -> None:
         self._flush()
-        self._notify(dataclasses.replace(message, is_applied=True))
+        self._notify(notice)
 
     def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
         loop = asyncio.get_running_loop()

@@ -52,10 +52,14 @@ class Envelopes:
         self._boot = encode(boot) + b',"simulated":' + encode(self._is_simulated)
         self._inferred = self._boot if self._is_simulated else self._boot + b',"inferred":true'
 
-    def begin_shared(self, stream: str, number: int, at_ns: int) -> None:
-        """Until `end_shared`, use the sequence numbers and the time of this message of a shared stream."""
-        if stream != self.boot:
-            self._set_boot(stream)
+    def change_stream(self, stream: str, number: int) -> None:
+        """Continue after this message of another shared stream."""
+        self._set_boot(stream)
+        self._published = number * _PER_SHARED_MESSAGE
+        self.end_shared()
+
+    def begin_shared(self, number: int, at_ns: int) -> None:
+        """Until `end_shared`, use the sequence numbers and the time of this message of the shared stream."""
         self._published = self.last = number * _PER_SHARED_MESSAGE
         self._shared_ns = at_ns
 

@@ -21,7 +21,9 @@ from helios_gateway.backend import (
     Notice,
     Observed,
     SharedMessage,
+    SharingNotice,
     StateInvalidated,
+    StreamChanged,
 )
 from helios_gateway.metrics.counters import Metrics
 from helios_gateway.websocket.envelopes import Envelopes
@@ -183,9 +185,18 @@ class Hub:
                     self._publish_status(node, "status_update")
             case Observed(body, is_checkpoint):
                 self._channel(WHOLE_CLUSTER).publish("checkpoint" if is_checkpoint else "observations", body)
-            case SharedMessage(is_applied=False):
-                self._envelopes.begin_shared(notice.stream, notice.number, notice.until_ns)
+            case _:
+                self._follow_stream(notice)
+
+    def _follow_stream(self, notice: SharingNotice) -> None:
+        match notice:
+            case StreamChanged(stream, number):
                 self._is_shared = True
+                self._envelopes.change_stream(stream, number)
+                for channel in self._channels.values():
+                    channel.restart()
+            case SharedMessage(is_applied=False):
+                self._envelopes.begin_shared(notice.number, notice.until_ns)
             case SharedMessage():
                 self._end_shared(notice)
 

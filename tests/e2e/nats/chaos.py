@@ -75,7 +75,8 @@ async def run_round(fleet: Fleet, cluster: Cluster, fault: str, rng: random.Rand
             fleet.nats.start()
         case "stop nats":
             fleet.nats.kill()
-            await until(lambda: all("No data from NATS" in client.error for client in fleet.clients))
+            boot = fleet.clients[0].boot
+            await until(lambda: all(client.boot != boot for client in fleet.clients))
             fleet.nats.start()
         case "kill etcd":
             member = rng.choice(list(cluster.members.values()))

@@ -209,10 +209,14 @@ class Client:
         if "cannot resume" in error or "dropped" in error:
             self.lost.append(f"{gateway.name}: {error}")
             self.received.clear()
+        elif self.boot != message["boot"] and not is_first and not prev:
+            self.received.clear()  # the gateway has left a stream, or joined one
         elif self.boot and prev != self.seq:
             self.faults.append(f"{gateway.name}: {message['type']} {seq} follows {prev}, not {self.seq}")
         if self.boot == message["boot"] and seq <= self.seq:
             self.faults.append(f"{gateway.name}: {message['type']} {seq} after {self.seq}")
+        if self.boot != message["boot"]:
+            self.shared = 0
         self.boot, self.seq = message["boot"], seq
         if seq % _SHARED < _SHARED // 2:
             self.received[seq] = f"{message['type']} {message['timestamp']} {message['data']}"
@@ -255,8 +259,11 @@ class Fleet:
         """Wait until all gateways accept clients, and all clients get what is observed now."""
         for gateway in self.gateways:
             await until(partial(gateway.is_ready, self.http))
-        newest = self.newest()
-        await until(lambda: all(client.shared // _SHARED > newest for client in self.clients))
+        await until(lambda: len({client.boot for client in self.clients}) == 1)
+        boot, newest = self.clients[0].boot, self.newest()
+        await until(lambda: all(one.boot not in {boot, ""} or one.shared // _SHARED > newest for one in self.clients))
+        if any(client.boot != boot for client in self.clients):
+            await self.wait_until_served()
 
     def newest(self) -> int:
         """Return the number of the latest message of the stream that a client knows."""

@@ -1,5 +1,6 @@
 """Recordings in the object store of a real NATS server."""
 
+from base64 import urlsafe_b64encode
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecorderRun
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.timestamps import NS
-from helios_gateway.recorder.nats.recordings import HOUR_NS, SharedRecordings
+from helios_gateway.recorder.nats.recordings import HOUR_NS, SharedRecordings, _name_of
 from tests.e2e.nats.gateways import NatsServer
 
 BEGIN_NS = 500_000 * HOUR_NS
@@ -70,4 +71,21 @@ async def test_complete_recording_replaces_a_part_of_the_same_hour(tmp_path: Pat
     for journal in (part, whole, part):
         await SharedRecordings(stream, "helios-orders").store(journal, end_ns)
     assert await SharedRecordings(stream, "helios-orders").find(BEGIN_NS, end_ns, found)
+    assert times(found) == list(range(60))
+
+
+@pytest.mark.parametrize("description", [None, b"[]", b'{"name": "x", "nuid": 1, "size": "huge"}'])
+async def test_damaged_hour_is_ignored_and_replaced(
+    tmp_path: Path, stream: JetStreamContext, description: bytes | None
+) -> None:
+    recordings, name = SharedRecordings(stream, "helios-orders"), _name_of(BEGIN_NS // HOUR_NS)
+    journal, found, end_ns = tmp_path / "a.journal", tmp_path / "found.helios", BEGIN_NS + HOUR_NS
+    await record(journal, BEGIN_NS, minutes=60)
+    await recordings.store(journal, end_ns)
+    await (await stream.object_store("helios-orders")).put(name, b"garbage")
+    if description is not None:
+        await stream.publish(f"$O.helios-orders.M.{urlsafe_b64encode(name.encode()).decode()}", description)
+    assert not await recordings.find(BEGIN_NS, end_ns, found)
+    await recordings.store(journal, end_ns)
+    assert await recordings.find(BEGIN_NS, end_ns, found)
     assert times(found) == list(range(60))

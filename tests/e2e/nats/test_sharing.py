@@ -21,6 +21,6 @@ async def test_nothing_is_lost_when_the_observing_gateway_or_nats_fails(
         assert await fleet.holder() is not before
         assert all(client.connections for client in fleet.clients)
         assert any(client.connections > 1 for client in fleet.clients), "these have resumed at another gateway"
-        # All clients learn why nothing arrives, and get what was observed meanwhile.
+        # All clients get what their gateway observes alone, and then the same again.
         result = await run_round(fleet, cluster, "stop nats", random.Random(1))
         assert (result.faults, result.lost) == ([], [])

@@ -8,17 +8,16 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.errors import Error as NatsError
-from nats.js.api import KeyValueConfig
-from nats.js.client import JetStreamContext
-from nats.js.errors import NotFoundError
-from nats.js.kv import KeyValue
 
 from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.redaction import Redactor
+from helios_gateway.recorder.nats.access import NatsAccess
 
 if TYPE_CHECKING:
     from nats.aio.transport import TcpTransport
 
 REQUEST_S: Final = 2.0
+RETRY_S: Final = 0.2
 FAILURES: Final = (NatsError, OSError)  # a timeout is an OSError, too
 
 
@@ -83,9 +82,65 @@ def cancellable() -> Iterator[None]:
             raise asyncio.CancelledError
 
 
-async def open_bucket(stream: JetStreamContext, config: KeyValueConfig) -> KeyValue:
-    """Return a key-value bucket, which is created if it is missing. Raises `FAILURES`."""
-    try:
-        return await stream.key_value(config.bucket)
-    except NotFoundError:
-        return await stream.create_key_value(config)
+class Connection:
+    """A client that reconnects by itself, and knows why it fails.
+
+    error: the last failure; its user resets it when all is well
+    """
+
+    def __init__(self, access: NatsAccess, *, allows_plain_text: bool) -> None:
+        self.access = access
+        self.client = NatsClient(allows_plain_text=allows_plain_text)
+        self.error: Exception | None = None
+
+    async def open(self) -> None:
+        """Connect, however long that takes."""
+        with cancellable():
+            await self.client.connect(
+                list(self.access.servers),
+                name="helios-gateway",
+                error_cb=self.on_error,
+                max_reconnect_attempts=-1,
+                reconnect_time_wait=RETRY_S,  # type: ignore[arg-type]  # nats-py also accepts a float
+                ping_interval=2,
+                connect_timeout=2,
+                user=self.access.user or None,
+                password=self.access.password or None,
+                token=self.access.token or None,
+            )
+        self.error = None
+
+    async def close(self) -> None:
+        """Disconnect, also from a server that hangs."""
+        with contextlib.suppress(*FAILURES), cancellable():
+            async with asyncio.timeout(REQUEST_S):
+                await self.client.close()
+
+    async def on_error(self, error: Exception) -> None:
+        """Remember a failure, unless it says less than the one before."""
+        task = asyncio.current_task()
+        if task is not None and task.cancelling():
+            raise asyncio.CancelledError  # `connect` can forget that (see `cancellable`), and would try again forever
+        if self.error is None or not isinstance(error, ConnectionResetError | TimeoutError):
+            self.error = error
+
+    def explain(self, error: Exception) -> str:
+        """Return sentences for the user about a failure that makes the gateway observe alone."""
+        reason = Redactor(self.access.password, self.access.token).detail(error_text(error))
+        if isinstance(error, PlainTextError):
+            advice = "Use tls://, or set allows_plain_text = true for the cluster in profiles.toml."
+        elif "authorization" in reason.lower():
+            advice = "Check the user in the address, and the credential nats.password or nats.token."
+        elif isinstance(error, FAILURES):
+            advice = "Check that nats-server is running with JetStream, and has space."
+        else:
+            advice = "If this lasts, check the clocks of the gateways, and who can write to NATS."
+        return (
+            f"This gateway observes alone, without NATS at {', '.join(self.access.servers)} ({reason}). {advice} "
+            "It joins again by itself."
+        )
+
+
+def error_text(error: Exception) -> str:
+    """Return the text of an error, or its name if it has none, such as a timeout."""
+    return str(error) or type(error).__name__

@@ -1,84 +1,67 @@
-"""The lease that decides which of several gateways observes a cluster: a key in NATS that expires unless renewed."""
+"""The lease that decides which of several gateways observes a cluster: a key in NATS that its holder keeps renewing.
+
+Each gateway measures for itself how long the key has not changed. So no clock and no setting of NATS can make a lease
+last forever, and after an outage of NATS the holder has time to renew it.
+"""
 
 import asyncio
-import contextlib
 import os
 import socket
 import uuid
+from collections.abc import Awaitable, Callable
 from typing import Final
 
-from nats.aio.client import Client
-from nats.js.api import KeyValueConfig
-from nats.js.errors import KeyWrongLastSequenceError
-from nats.js.kv import KeyValue
-
-from helios_gateway.recorder.nats.client import FAILURES, REQUEST_S, open_bucket
+from helios_gateway.recorder.nats.client import FAILURES
+from helios_gateway.recorder.nats.storage import Key
 
 LEASE_S: Final = 2.0
-RENEWAL_S: Final = 0.4
-_RENEWAL_TIMEOUT_S: Final = 0.8
-"""Short, because requests that were sent while the connection broke get no response."""
-_HOLDER: Final = "holder"
-
-
-class LeaseLostError(Exception):
-    """This gateway can no longer share its observations: another one has the lease, or the outbox is full."""
-
-
-def lease_bucket(stream_name: str, replicas: int) -> KeyValueConfig:
-    """Return the configuration of the bucket that has the lease of a stream."""
-    return KeyValueConfig(f"{stream_name}-lease", ttl=LEASE_S, replicas=replicas)
+RENEWAL_S: Final = 0.3
 
 
 class Lease:
-    """The claim of this gateway to one lease."""
+    """The claim of this gateway to one lease. `on_error` gets the failures of NATS, after which it tries again."""
 
-    def __init__(self, client: Client, config: KeyValueConfig) -> None:
-        self._stream = client.jetstream(timeout=_RENEWAL_TIMEOUT_S)
-        self._config = config
+    def __init__(self, key: Key, on_error: Callable[[Exception], Awaitable[None]]) -> None:
+        self._key = key
+        self._on_error = on_error
         # Administrators can read it in the lease.
         self._id = f"{socket.gethostname()} {os.getpid()} {uuid.uuid4().hex}".encode()
-        self._bucket: KeyValue | None = None
-        self._revision = 0
+        self.may_be_held = False
 
-    async def acquire(self) -> bool:
-        """Try once to get the lease. Return False if another gateway has it, or NATS fails."""
-        try:
-            return await self._take()
-        except FAILURES:
-            self._bucket = None  # an administrator may have deleted it
-            return False
+    async def acquire(self) -> None:
+        """Wait until this gateway has the lease."""
+        loop = asyncio.get_running_loop()
+        seen, seen_s = -1, 0.0
+        while True:
+            try:
+                holder, revision = await self._key.read()
+                if revision != seen:
+                    seen, seen_s = revision, loop.time()
+                is_free = holder in {b"", self._id} or loop.time() - seen_s >= LEASE_S
+                if is_free and await self._key.write(self._id, revision):
+                    self.may_be_held = True
+                    return
+            except FAILURES as error:
+                seen = -1
+                await self._on_error(error)
+            await asyncio.sleep(RENEWAL_S)
 
     async def keep(self) -> None:
-        """Renew the lease until cancelled. Raises `LeaseLostError` if another gateway has it."""
-        while True:
+        """Renew the lease until another gateway has it."""
+        while self.may_be_held:
             await asyncio.sleep(RENEWAL_S)
-            with contextlib.suppress(*FAILURES):
-                try:
-                    self._revision = await (await self._open()).update(_HOLDER, self._id, last=self._revision)
-                except KeyWrongLastSequenceError:
-                    # It expired while NATS was unreachable, or the response to the last renewal was lost.
-                    if not await self._take():
-                        raise LeaseLostError from None
+            try:
+                await self._replace(self._id)
+            except FAILURES as error:
+                await self._on_error(error)
 
     async def release(self) -> None:
-        """Give up the lease if possible, so that the others need not wait until it expires."""
-        with contextlib.suppress(*FAILURES):
-            async with asyncio.timeout(REQUEST_S):
-                if await self._take():
-                    await (await self._open()).delete(_HOLDER)
+        """Give up the lease, so that the others need not wait until it expires. Raises `FAILURES`."""
+        if self.may_be_held:
+            await self._replace(b"")
 
-    async def _take(self) -> bool:
-        """Take the lease if it is free, and return whether this gateway has it."""
-        bucket = await self._open()
-        try:
-            self._revision = await bucket.create(_HOLDER, self._id)
-        except KeyWrongLastSequenceError:
-            entry = await bucket.get(_HOLDER)
-            self._revision = entry.revision or 0 if entry.value == self._id else 0
-        return bool(self._revision)
-
-    async def _open(self) -> KeyValue:
-        if self._bucket is None:
-            self._bucket = await open_bucket(self._stream, self._config)
-        return self._bucket
+    async def _replace(self, value: bytes) -> None:
+        holder, revision = await self._key.read()
+        self.may_be_held = holder in {b"", self._id}
+        if self.may_be_held:
+            await self._key.write(value, revision)

@@ -1,16 +1,15 @@
 """What our client adds to that of nats-py. It uses private names, so these tests must pass with each version."""
 
 import asyncio
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
+from nats.aio.client import Client, ErrorCallback
 
-from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.stream import SharedStream
+from helios_gateway.recorder.nats.client import Connection
 
 
 @pytest.mark.parametrize("login", [{"user": "gateway", "password": "s3cret"}, {"token": "s3cret"}])
@@ -29,11 +28,10 @@ async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
     monkeypatch.setattr(Address, "is_loopback", property(lambda address: is_local or address.host == "localhost"))
     async with await asyncio.start_server(greet, "127.0.0.1") as server:
         access = NatsAccess((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
-        config = ClusterConfig("orders", (), Credentials(), allows_plain_text=is_allowed)
-        stream = SharedStream(access, config, lambda *_message: None)
-        async with in_background(stream._connected().__aenter__(), "connecting"):
+        connection = Connection(access, allows_plain_text=is_allowed)
+        async with in_background(connection.open(), "connecting"):
             assert (b"s3cret" in await received.get()) is (is_local or is_allowed)
-    assert ("Use tls://" in stream._explain()) is not (is_local or is_allowed)
+    assert ("Use tls://" in connection.explain(connection.error or OSError())) is not (is_local or is_allowed)
 
 
 async def test_client_reconnects_after_an_error_of_the_server() -> None:
@@ -49,8 +47,27 @@ async def test_client_reconnects_after_an_error_of_the_server() -> None:
 
     async with await asyncio.start_server(greet, "127.0.0.1") as server:
         access = NatsAccess((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
-        stream = SharedStream(access, ClusterConfig("orders", (), Credentials()), lambda *_message: None)
-        async with stream._connected(), asyncio.timeout(60):
+        connection = Connection(access, allows_plain_text=False)
+        await connection.open()
+        async with asyncio.timeout(60):
             (await connections.get()).write(b"-ERR 'Slow Consumer'\r\n")
             await connections.get()
-    assert "slow consumer" in stream._explain()
+        await connection.close()
+    assert "slow consumer" in connection.explain(connection.error or OSError())
+
+
+async def test_gateway_ends_although_a_failed_attempt_to_connect_forgot_its_cancellation(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    async def connect(_client: Client, *_servers: object, error_cb: ErrorCallback, **_options: object) -> None:
+        while True:
+            with suppress(asyncio.CancelledError):  # like `asyncio.wait_for` before Python 3.12
+                await asyncio.sleep(0)
+            await error_cb(ConnectionRefusedError())
+
+    monkeypatch.setattr(Client, "connect", connect)
+    connecting = asyncio.create_task(Connection(NatsAccess(()), allows_plain_text=False).open())
+    await asyncio.sleep(0)
+    connecting.cancel()
+    await asyncio.wait({connecting})
+    assert connecting.cancelled()

@@ -1,0 +1,13 @@
+"""Streams and keys, as far as they need no server."""
+
+import re
+
+from helios_gateway.recorder.nats.storage import shared_name
+
+
+def test_no_two_clusters_share_a_stream() -> None:
+    clusters = ["orders", "orders EU", "orders/EU", "orders-EU", "日本", "中国", "10.0.0.1:2379", "10.0.0.1-2379"]
+    names = [shared_name(cluster) for cluster in clusters]
+    assert names[0] == "helios-orders"
+    assert len({*names}) == len(clusters)
+    assert all(re.fullmatch(r"[A-Za-z0-9_-]+", name) for name in names)
