@@ -225,7 +225,7 @@ class Channel:
         return True
 
     def restart(self) -> None:
-        """Forget all messages, because the numbers begin anew. The next message of each client has no `prev`."""
+        """Forget all messages, because the numbers begin again. The next message of each client has no `prev`."""
         self.flush()
         self.replay_buffer = ReplayBuffer(self._limits.ring_bytes, self._limits.ring_messages, self._envelopes.last)
         for group in self._groups.values():

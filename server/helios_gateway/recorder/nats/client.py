@@ -54,6 +54,11 @@ class NatsClient(Client):
             await self._error_cb(error)
             await self._process_op_err(error)
 
+    def abort(self) -> None:
+        """Close the socket. `close` leaves it open if the server does not read."""
+        if self._transport is not None and (writer := cast("TcpTransport", self._transport)._io_writer):
+            writer.transport.abort()
+
     async def request(
         self,
         subject: str,
@@ -82,7 +87,7 @@ def cancellable() -> Iterator[None]:
             raise asyncio.CancelledError
 
 
-class Connection:
+class NatsConnection:
     """A client that reconnects by itself, and knows why it fails.
 
     error: the last failure; its user resets it when all is well
@@ -112,9 +117,12 @@ class Connection:
 
     async def close(self) -> None:
         """Disconnect, also from a server that hangs."""
-        with contextlib.suppress(*FAILURES), cancellable():
+        try:
             async with asyncio.timeout(REQUEST_S):
-                await self.client.close()
+                with cancellable():
+                    await self.client.close()
+        except FAILURES:
+            self.client.abort()
 
     async def on_error(self, error: Exception) -> None:
         """Remember a failure, unless it says less than the one before."""

@@ -25,7 +25,7 @@ _MAX_BATCH_CHARACTERS: Final = 500_000
 """NATS accepts messages of 1 MB, and not every text can be compressed."""
 
 Announce = Callable[[SharingNotice], None]
-"""Tells the clients' side how to number what follows."""
+"""Is called with the notices that number the messages for clients."""
 
 
 class Observer:
@@ -35,7 +35,7 @@ class Observer:
     """
 
     def __init__(self, group: asyncio.TaskGroup) -> None:
-        self._group = group
+        self._group: asyncio.TaskGroup = group
         self._stop: Callable[[], None] | None = None
         self.queue: deque[Observation | Checkpoint] = deque()
         self._is_ready = False

@@ -31,7 +31,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.system.tasks import error_name, run_until_first_end
 from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.client import FAILURES, REQUEST_S, RETRY_S, Connection, error_text
+from helios_gateway.recorder.nats.client import FAILURES, REQUEST_S, RETRY_S, NatsConnection, error_text
 from helios_gateway.recorder.nats.lease import Lease
 from helios_gateway.recorder.nats.local import Announce, Replica
 from helios_gateway.recorder.nats.messages import MAX_SKEW_NS, MessageStream, OvertakenError, check_times
@@ -61,7 +61,7 @@ class SharedStream:
         self._access = access
         self._config = config
         self._announce = announce
-        self._session: _Session | None = None
+        self._session: _SharingAttempt | None = None
         self._problem = ""
         self._replica: Replica | None = None
 
@@ -86,8 +86,8 @@ class SharedStream:
             if has_run:  # a replay could repeat what made the last monitor fail
                 self._go_alone(self._replica, "This gateway starts again, and observes alone until it has joined NATS.")
             while True:
-                connection = Connection(self._access, allows_plain_text=self._config.allows_plain_text)
-                session = self._session = _Session(connection, self._config.name, self._replica, notifier)
+                connection = NatsConnection(self._access, allows_plain_text=self._config.allows_plain_text)
+                session = self._session = _SharingAttempt(connection, self._config.name, self._replica, notifier)
                 try:
                     await session.run()
                 except Exception as error:  # noqa: BLE001 - hostile data can raise anything in nats-py, or in the fold
@@ -131,10 +131,10 @@ class SharedStream:
             raise OSError(f"NATS: {error_text(error)}") from None
 
 
-class _Session:
+class _SharingAttempt:
     """One attempt to share, with a connection of its own. It lasts until the gateway must observe alone."""
 
-    def __init__(self, connection: Connection, cluster: str, replica: Replica, notifier: Notifier) -> None:
+    def __init__(self, connection: NatsConnection, cluster: str, replica: Replica, notifier: Notifier) -> None:
         self._connection = connection
         self._cluster = cluster
         self._replica = replica

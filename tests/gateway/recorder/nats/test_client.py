@@ -9,7 +9,7 @@ from nats.aio.client import Client, ErrorCallback
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.client import Connection
+from helios_gateway.recorder.nats.client import NatsConnection
 
 
 @pytest.mark.parametrize("login", [{"user": "gateway", "password": "s3cret"}, {"token": "s3cret"}])
@@ -28,9 +28,10 @@ async def test_secret_goes_unencrypted_to_another_machine_only_if_allowed(
     monkeypatch.setattr(Address, "is_loopback", property(lambda address: is_local or address.host == "localhost"))
     async with await asyncio.start_server(greet, "127.0.0.1") as server:
         access = NatsAccess((f"nats://localhost:{server.sockets[0].getsockname()[1]}",), **login)
-        connection = Connection(access, allows_plain_text=is_allowed)
+        connection = NatsConnection(access, allows_plain_text=is_allowed)
         async with in_background(connection.open(), "connecting"):
             assert (b"s3cret" in await received.get()) is (is_local or is_allowed)
+        await connection.close()
     assert ("Use tls://" in connection.explain(connection.error or OSError())) is not (is_local or is_allowed)
 
 
@@ -47,7 +48,7 @@ async def test_client_reconnects_after_an_error_of_the_server() -> None:
 
     async with await asyncio.start_server(greet, "127.0.0.1") as server:
         access = NatsAccess((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
-        connection = Connection(access, allows_plain_text=False)
+        connection = NatsConnection(access, allows_plain_text=False)
         await connection.open()
         async with asyncio.timeout(60):
             (await connections.get()).write(b"-ERR 'Slow Consumer'\r\n")
@@ -66,7 +67,7 @@ async def test_gateway_ends_although_a_failed_attempt_to_connect_forgot_its_canc
             await error_cb(ConnectionRefusedError())
 
     monkeypatch.setattr(Client, "connect", connect)
-    connecting = asyncio.create_task(Connection(NatsAccess(()), allows_plain_text=False).open())
+    connecting = asyncio.create_task(NatsConnection(NatsAccess(()), allows_plain_text=False).open())
     await asyncio.sleep(0)
     connecting.cancel()
     await asyncio.wait({connecting})
