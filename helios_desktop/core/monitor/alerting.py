@@ -85,6 +85,7 @@ class ClusterAlerting:
             if isinstance(event.body, ClockChange):
                 # Restart the timers of conditions that are about to become active or resolved.
                 self._alerts = replace(shifted(self._alerts, event.body.by_ns), pending={}, cleared={})
+                self.notifier.shift(event.body.by_ns)
         found = find_conditions(self.source.state, events)
         conditions = (*found.conditions, *_not_recording(self.source))
         before = self._alerts

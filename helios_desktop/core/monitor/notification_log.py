@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.notifications import AlertChannel, Notification
 
 MAX_ENTRIES: Final = 1_000
@@ -43,6 +44,10 @@ class SentAlert(Struct, frozen=True):
     def key(self) -> AlertKey:
         """The key of its condition."""
         return self.kind, self.subject
+
+    def has_ended(self, alert: Alert) -> bool:
+        """Return whether this is the end of that alert, and not of an earlier one with the same key."""
+        return self.key == alert.key and self.resolved is not None and (self.resolved.until_ns or 0) >= alert.since_ns
 
     def due(self, channel: AlertChannel) -> Notification | None:
         """Return what the channel must get next. An alert that is over by now is still sent before its end."""
@@ -85,6 +90,11 @@ def ended(entry: SentAlert, text: str, until_ns: int, *, is_end_seen: bool = Tru
     """Return the entry of an alert that is over."""
     until_ns = max(until_ns, entry.active.since_ns)  # the clock can have been set back
     return replace(entry, resolved=replace(entry.active, text=text, until_ns=until_ns, is_end_seen=is_end_seen))
+
+
+def moved(entry: SentAlert, by_ns: int) -> SentAlert:
+    """Return the entry after the clock was set by `by_ns`. Its id stays. No time is moved before the epoch."""
+    return shifted(entry, max(by_ns, -entry.active.since_ns))
 
 
 def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notification) -> SentAlert:

@@ -122,6 +122,10 @@ class Notifier:
         shared = {key: entry for key, entry in other.items() if entry.kind not in OWN_KINDS}
         self._replace(notification_log.merged(self._entries, shared))
 
+    def shift(self, by_ns: int) -> None:
+        """Follow a correction of the clock, so that durations and reminders stay right."""
+        self._replace({key: notification_log.moved(entry, by_ns) for key, entry in self._entries.items()})
+
     def update(self, source: ClusterSource, alerts: Alerts, changed: Collection[Alert]) -> None:
         """Compare the log with the alerts. Call it after each check, with the result of `check_alerts`."""
         settings, entries = self._settings(), dict(self._entries)
@@ -137,7 +141,7 @@ class Notifier:
                     continue
                 entry = notification_log.opened(entries, alert, source.config.name, environment_of(source))
                 # Another gateway can have sent its end a moment earlier than this one would.
-                is_sent = alert.key in alerts.cleared and any(other.key == alert.key for other in entries.values())
+                is_sent = alert.key in alerts.cleared and any(other.has_ended(alert) for other in entries.values())
                 if settings.notifies(alert.kind, source.config.saved_id) and not is_sent:
                     unresolved[entry.active.id] = entry
         for key, entry in unresolved.items():
@@ -152,12 +156,13 @@ class Notifier:
         self, key: str, entry: SentAlert, state: ClusterState, alerts: Alerts, changed: Collection[Alert]
     ) -> SentAlert:
         """Return an entry without an active alert: resolved if there is evidence for that, otherwise unchanged."""
+        is_over = entry.key not in alerts.pending and seems_over(entry.key, state)
         for alert in reversed(alerts.resolved):
             until_ns = alert.until_ns or 0
-            if alert.key == entry.key and (alert in changed or until_ns >= entry.active.since_ns):
+            # Times alone prove nothing: the entry can be from a gateway with another clock.
+            if alert.key == entry.key and (alert in changed or (is_over and until_ns >= entry.active.since_ns)):
                 return notification_log.ended(entry, alert.text, until_ns)
         # It is from an earlier run, or from another gateway.
-        is_over = entry.key not in alerts.pending and seems_over(entry.key, state)
         self._checks_over[key] = self._checks_over[key] + 1 if is_over else 0
         if self._checks_over[key] < UNSEEN_END_CHECKS:
             return entry

@@ -4,6 +4,7 @@ import errno
 import json
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from datetime import datetime
 from pathlib import Path
 from typing import Any
 
@@ -12,7 +13,9 @@ from aiohttp import web
 
 from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor import notification_log
+from helios_desktop.core.monitor.clock import shifted
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import AlertChannel
 from helios_desktop.core.system.atomic_file import AtomicFile
@@ -233,3 +236,48 @@ async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Ch
         cluster.run(1, but=("node3",))
         bodies = await delivered(cluster, chat)
     assert [(body["summary"][:5], body["status"]) for body in bodies] == [("node1", "resolved"), ("node3", "active")]
+
+
+async def test_earlier_alert_of_the_member_does_not_hide_one_that_is_ending_at_a_take_over(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(90)
+        await delivered(cluster, chat)
+        cluster.is_sending = False
+        cluster.run(20, but=("node3",))
+        cluster.run(10)
+        assert cluster.alerting._alerts.cleared
+        cluster.is_sending = True
+        cluster.run(20)
+        assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
+
+
+async def test_earlier_end_does_not_resolve_the_alert_of_a_gateway_whose_clock_is_behind(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as behind, running(AlertSettings(webhook=chat.url)) as ahead:
+        behind.run(20, but=("node3",))
+        await delivered(behind, chat)
+        ahead.is_sending = False
+        ahead.run(20, but=("node3",))
+        ahead.run(90)
+        ahead.run(2, but=("node3",))
+        ahead.notifier.merge(behind.notifier.shared_log)
+        ahead.is_sending = True
+        ahead.run(20, but=("node3",))
+        assert await delivered(ahead, chat) == []
+
+
+@pytest.mark.parametrize("hours", [5, -5])
+async def test_setting_the_clock_changes_neither_reminders_nor_the_duration(chat: Chat, hours: int) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.wait(60)
+        before = await delivered(cluster, chat)
+        cluster.now_ns += hours * 3_600 * NS
+        cluster.monitor._replace_projection(shifted(cluster.state, hours * 3_600 * NS), cluster.monitor.series, 0)
+        cluster.see(tick(cluster.now_ns, ClockChange(hours * 3_600 * NS)))
+        cluster.wait(5)
+        assert await delivered(cluster, chat) == []
+        cluster.run(30)
+        ends = await delivered(cluster, chat)
+    assert {body["id"] for body in ends} == {body["id"] for body in before} != set()
+    for body in ends:
+        assert 30 < (datetime.fromisoformat(body["until"]) - datetime.fromisoformat(body["since"])).total_seconds() < 99
