@@ -28,7 +28,7 @@ help:
 	@echo "make hostile  attack a running gateway in every known way, about a minute"
 	@echo "make hostile-etcd  let a hostile etcd member attack a recorder, and measure what that costs; five minutes"
 	@echo "make soak     run the gateway under a constant load for an hour (HELIOS_SOAK_S), one line per minute"
-	@echo "make chaos    kill gateways, the NATS server and etcd members at random, with 1 500 clients, for about an hour"
+	@echo "make chaos    break etcd and its recorder at random; check the alerts (ARGS=--help), then 1 500 clients; over an hour"
 	@echo "make truth    count how often the monitor says something false about a cluster with random faults"
 	@echo "make lab      the same for real etcd members under faults; as root, about a quarter of an hour"
 	@echo "make layouts  rebuild the files and ports of each etcd distribution, and connect to it; about three minutes"
@@ -90,7 +90,8 @@ fuzz: venv
 	HELIOS_FUZZ=1 .venv/bin/pytest -n 2 -m slow --timeout 1800
 
 chaos: venv
-	@.venv/bin/python -m tests.e2e.nats.chaos
+	@.venv/bin/python -m tests.tools.chaos $(ARGS)
+	@$(if $(ARGS),,.venv/bin/python -m tests.e2e.nats.chaos)
 
 hostile-etcd: venv
 	@.venv/bin/python -m tests.tools.hostile_etcd $(ARGS)

@@ -238,17 +238,17 @@ async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Ch
     assert [(body["summary"][:5], body["status"]) for body in bodies] == [("node1", "resolved"), ("node3", "active")]
 
 
-async def test_earlier_alert_of_the_member_does_not_hide_one_that_is_ending_at_a_take_over(chat: Chat) -> None:
+async def test_earlier_alert_does_not_hide_one_that_is_ending_at_a_take_over(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as cluster:
-        cluster.run(20, but=("node3",))
-        cluster.run(90)
+        cluster.wait(60)
+        cluster.run(30)
         await delivered(cluster, chat)
         cluster.is_sending = False
-        cluster.run(20, but=("node3",))
+        cluster.wait(60)
         cluster.run(10)
-        assert cluster.alerting._alerts.cleared
+        assert cluster.alerting._alerts.cleared, "the second time, the end is held back for longer"
         cluster.is_sending = True
-        cluster.run(20)
+        cluster.run(30)
         assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
 
 

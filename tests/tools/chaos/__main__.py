@@ -1,0 +1,129 @@
+"""Breaks etcd clusters and their recorder together, and checks that each alert and its end arrive (`make chaos`).
+
+A round is one fault of one cluster, and its repair. The clusters of a set-up have their rounds at the same time, under
+one or two faults of the webhook, the disks, the clocks, NATS or the gateways. Each set-up runs in its own namespaces.
+"""
+
+import argparse
+import asyncio
+import math
+import os
+import pickle
+import shutil
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from tests.e2e.etcd.cluster import ETCD
+from tests.e2e.nats.gateways import NATS_SERVER
+from tests.tools.chaos.plan import RECORDER_FAULTS, WAVES, plan_waves
+from tests.tools.chaos.setup import ChaosSetup, RoundResult
+
+_NAMESPACES: Final = ("unshare", "--map-root-user", "--mount", "--net", "--pid", "--fork", "--kill-child")
+
+
+def _parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m tests.tools.chaos", description=__doc__)
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--rounds", type=int, default=200, help="is rounded up to whole set-ups")
+    parser.add_argument("--gateways", type=int, nargs="+", default=[1, 3], help="the set-ups have so many, in turn")
+    parser.add_argument("--clusters", type=int, default=4, help="per set-up")
+    parser.add_argument("--jobs", type=int, default=4, help="how many set-ups run at once")
+    parser.add_argument("--first", type=int, default=0, help="the number of the first set-up, to repeat one")
+    parser.add_argument("--only", default="", help=f"one or two of these, with a comma: {', '.join(RECORDER_FAULTS)}")
+    parser.add_argument("--forget", action="store_true", help="delete the notification log at each start: must fail")
+    parser.add_argument("--keep", action="store_true", help="also keep the logs of set-ups that were good")
+    parser.add_argument("--inside", type=Path, help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.only and not set(options.only.split(",")) <= set(RECORDER_FAULTS):
+        parser.error("--only names an unknown fault")
+    return options
+
+
+async def _run_inside(options: argparse.Namespace) -> list[RoundResult]:
+    turn, place = divmod(options.first, len(options.gateways))
+    gateways = options.gateways[place]
+    waves = plan_waves(options.seed, turn, gateways, options.clusters, options.only)
+    return await ChaosSetup(options.inside, waves, gateways, forgets=options.forget).run()
+
+
+def _run_setup(options: argparse.Namespace, number: int) -> list[RoundResult]:
+    """Run one set-up, and print its rounds. Return none if it broke down."""
+    folder = Path(tempfile.mkdtemp(prefix=f"helios-chaos-{options.seed}-{number}-"))
+    command = [sys.executable, "-m", "tests.tools.chaos", *sys.argv[1:], f"--first={number}", f"--inside={folder}"]
+    done = subprocess.run([*_NAMESPACES, *command], capture_output=True, check=False)
+    results: list[RoundResult] = [] if done.returncode else pickle.loads(done.stdout)  # noqa: S301 - our own child
+    lines = [f"set-up {number} broke down: {done.stderr.decode()}"] if done.returncode else []
+    for result in results:
+        verdict = "; ".join(result.verdict.errors) or "good"
+        recorder = ", ".join(map(str, result.recorder))
+        lines.append(f"set-up {number}, gateways: {result.gateways} | {result.fault} | {recorder} | {verdict}")
+    if options.keep or not results or any(result.verdict.errors for result in results):
+        for data in folder.glob("*/*.etcd"):
+            shutil.rmtree(data)
+        lines.append(f"set-up {number}: the timeline and the logs are in {folder}")
+    else:
+        shutil.rmtree(folder)
+    print("\n".join(lines), flush=True)
+    return results
+
+
+def _row(name: str, results: Sequence[RoundResult]) -> str:
+    verdicts = [result.verdict for result in results]
+    counts = (
+        len(verdicts),
+        sum(bool(one.errors) for one in verdicts),
+        sum(one.notifications for one in verdicts),
+        sum(one.duplicates for one in verdicts),
+        sum(one.late_duplicates for one in verdicts),
+    )
+    text = f"{name:24}" + "".join(f"{count:11}" for count in counts)
+    for delays in ([one.alert_s for one in verdicts], [one.end_s for one in verdicts]):
+        known = [delay for delay in delays if delay is not None] or [math.nan]
+        text += f"{statistics.median(known):11.0f}{max(known):5.0f}"
+    return text
+
+
+def _print_summary(results: Sequence[RoundResult]) -> None:
+    titles = "".join(f"{title:>11}" for title in ("rounds", "failed", "delivered", "duplicates", "after end"))
+    print(f"\n{'':24}{titles}   alert, s  max     end, s  max")
+    for kind in RECORDER_FAULTS:
+        if under := [result for result in results if any(fault.kind == kind for fault in result.recorder)]:
+            print(_row(kind, under))
+    for count in sorted({result.gateways for result in results}):
+        print(_row(f"gateways: {count}", [result for result in results if result.gateways == count]))
+    print(_row("all", results))
+    print("Delays are medians and maxima, from the fault and from the repair. They include the recorder's faults.")
+    print(f"Heartbeats were forbidden for {sum(result.failing_s for result in results):.0f} s, summed over the rounds.")
+
+
+def main() -> int:
+    """Run all set-ups, and return 0 if all rounds were good."""
+    options = _parse()
+    if options.inside:
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        sys.stdout.buffer.write(pickle.dumps(asyncio.run(_run_inside(options))))
+        return 0
+    if not (ETCD and NATS_SERVER and shutil.which("unshare") and shutil.which("ip")):
+        sys.exit("This needs Linux with unshare and ip, and etcd and nats-server (`make etcd nats`).")
+    began_s, per_setup = time.monotonic(), WAVES * options.clusters
+    numbers = range(options.first, options.first + math.ceil(options.rounds / per_setup))
+    with ThreadPoolExecutor(options.jobs) as pool:
+        results = [result for some in pool.map(partial(_run_setup, options), numbers) for result in some]
+    _print_summary(results)
+    good, rounds = sum(not result.verdict.errors for result in results), len(numbers) * per_setup
+    cpu_s = os.times().children_user + os.times().children_system
+    print(f"Seed {options.seed}: {good} of {rounds} rounds were good", end="")
+    print(f" ({time.monotonic() - began_s:.0f} s, and {cpu_s:.0f} s of CPU time).")
+    return 0 if good == rounds else 1
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,170 @@
+"""A webhook that can be broken, and the verdict on what it got.
+
+It knows only the documented JSON and the faults that were made. It must import nothing of the product.
+"""
+
+import asyncio
+import re
+import time
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Final
+
+from aiohttp import web
+
+WEBHOOK_FAULTS: Final = ("webhook down", "webhook 500", "webhook 404", "webhook hangs", "webhook loses responses")
+_REACTION_S: Final = 3.0
+"""A heartbeat can be on its way when a notification is rejected."""
+
+
+@dataclass
+class ClusterFault:
+    """What was done to a cluster. Times are monotonic seconds; `repaired_s` is when the repair began."""
+
+    cluster: str
+    kind: str
+    members: Sequence[str]
+    began_s: float
+    repaired_s: float = float("inf")
+
+
+@dataclass(frozen=True)
+class Arrival:
+    """One attempt to deliver a notification.
+
+    sender:  one run of one gateway
+    outcome: "accepted", or the fault that it met
+    """
+
+    at_s: float
+    sender: str
+    outcome: str
+    cluster: str
+    id: str
+    status: str
+    severity: str
+    repeat: int
+    summary: str
+
+    @property
+    def is_delivered(self) -> bool:
+        """Whether somebody was woken up, whatever the sender believes."""
+        return self.outcome in {"accepted", "webhook loses responses"}
+
+    @property
+    def stage(self) -> tuple[str, str, str, int]:
+        """What a duplicate has in common with its original."""
+        return self.id, self.status, self.severity, self.repeat
+
+    def announces(self, fault: ClusterFault) -> bool:
+        """Return whether this is an alert about the fault. Later clauses name other members, like the new leader."""
+        words = re.findall(r"\w+", re.split(r"[.;] ", self.summary)[0])
+        is_named = any(member in words for member in fault.members)
+        return is_named and self.status == "active" and self.cluster == fault.cluster and self.at_s > fault.began_s
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """What arrived about one fault.
+
+    alert_s, end_s:  from the fault until its first alert, and from the repair until its last end; None if missing
+    late_duplicates: those of the duplicates that said "active" after the end
+    """
+
+    alert_s: float | None
+    end_s: float | None
+    notifications: int
+    duplicates: int
+    late_duplicates: int
+    errors: list[str]
+
+
+def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
+    """Compare a fault with all attempts for the alerts of its cluster that first appeared in its round."""
+    delivered = [one for one in arrivals if one.is_delivered]
+    alerts = [one for one in delivered if one.announces(fault)]
+    own = {one.id for one in alerts}
+    errors = [] if alerts else [f"no alert names {' or '.join(fault.members)}"]
+    stages: set[tuple[str, str, str, int]] = set()
+    ends: dict[str, float] = {}
+    late_duplicates = 0
+    for one in delivered:
+        if one.status == "resolved":
+            if one.id not in ends and not any(stage[0] == one.id for stage in stages):
+                errors.append(f"an end without its alert: {one.id}")
+            ends.setdefault(one.id, one.at_s)
+        elif one.id in ends and one.stage in stages:
+            late_duplicates += 1
+        elif one.id in ends:
+            errors.append(f"active again after its end: {one.id}")
+        stages.add(one.stage)
+    errors += [f"no end: {key}" for key in sorted({one.id for one in arrivals} - ends.keys())]
+    own_ends = {key: at_s for key, at_s in ends.items() if key in own}
+    errors += [f"resolved while the fault lasted: {key}" for key, at_s in own_ends.items() if at_s < fault.repaired_s]
+    return Verdict(
+        alerts[0].at_s - fault.began_s if alerts else None,
+        max(own_ends.values()) - fault.repaired_s if own_ends else None,
+        len(delivered),
+        len(delivered) - len(stages),
+        late_duplicates,
+        errors,
+    )
+
+
+def failing_periods(arrivals: Sequence[Arrival]) -> Iterator[tuple[str, float, float]]:
+    """Yield a sender and two times between which it knew that it could not deliver, and so owed no heartbeat."""
+    attempts = defaultdict[tuple[str, str], list[Arrival]](list)
+    for one in arrivals:
+        attempts[one.sender, one.cluster].append(one)
+    for (sender, _cluster), ones in attempts.items():
+        for first, second in pairwise(ones):
+            # After an attempt that hangs, the sender learns of the failure only when it gives up.
+            is_rejected = first.outcome not in {"accepted", "webhook hangs"}
+            if is_rejected and first.stage == second.stage and first.at_s + _REACTION_S < second.at_s:
+                yield sender, first.at_s + _REACTION_S, second.at_s
+
+
+class Receiver:
+    """Takes notifications at `http://127.0.0.1:PORT/SENDER`, and heartbeats likewise at a port that always works.
+
+    heartbeats: their senders and times
+    """
+
+    def __init__(self, port: int, heartbeat_port: int) -> None:
+        self.port, self.heartbeat_port = port, heartbeat_port
+        self.arrivals: list[Arrival] = []
+        self.heartbeats: list[tuple[str, float]] = []
+        self.fault = ""
+        self._webhook = web.ServerRunner(web.Server(self._on_notification, handler_cancellation=True, access_log=None))
+        self._switch = web.ServerRunner(web.Server(self._on_heartbeat, access_log=None))
+
+    async def start(self) -> None:
+        """Listen until the process ends."""
+        for runner, port in ((self._webhook, self.port), (self._switch, self.heartbeat_port)):
+            await runner.setup()
+            await web.TCPSite(runner, "127.0.0.1", port).start()
+
+    async def set_fault(self, fault: str) -> None:
+        """Begin one of `WEBHOOK_FAULTS`, or end it with an empty text."""
+        before, self.fault = self.fault, fault
+        if fault == "webhook down":
+            for site in self._webhook.sites:
+                await site.stop()
+        elif before == "webhook down":
+            await web.TCPSite(self._webhook, "127.0.0.1", self.port).start()
+
+    async def _on_heartbeat(self, request: web.BaseRequest) -> web.Response:
+        self.heartbeats.append((request.path[1:], time.monotonic()))
+        return web.Response()
+
+    async def _on_notification(self, request: web.BaseRequest) -> web.Response:
+        body, fault = await request.json(), self.fault
+        fields = (body[name] for name in ("cluster", "id", "status", "severity", "repeat", "summary"))
+        self.arrivals.append(Arrival(time.monotonic(), request.path[1:], fault or "accepted", *fields))
+        if fault == "webhook hangs":
+            await asyncio.Event().wait()
+        if fault in {"webhook down", "webhook loses responses"} and request.transport is not None:
+            request.transport.abort()
+        return web.Response(status={"webhook 500": 500, "webhook 404": 404}.get(fault, 200))

@@ -1,0 +1,38 @@
+"""The receiver of `make chaos` finds each way in which a delivery can be wrong."""
+
+import pytest
+
+from tests.tools.chaos.receiver import Arrival, ClusterFault, failing_periods, judge
+
+FAULT = ClusterFault("c1", "kill a follower", ["n2"], began_s=10, repaired_s=30)
+
+
+def arrival(
+    at_s: float, status: str, outcome: str = "accepted", severity: str = "warning", summary: str = "n2 is stopped."
+) -> Arrival:
+    return Arrival(at_s, "gateway1", outcome, "c1", "id", status, severity, 0, summary)
+
+
+ALERT, END = arrival(15, "active"), arrival(40, "resolved")
+
+
+@pytest.mark.parametrize(
+    ("arrivals", "errors"),
+    [
+        ([ALERT, END], []),
+        ([ALERT, END, arrival(45, "active")], []),
+        ([], ["no alert names n2"]),
+        ([arrival(15, "active", summary="n1 is stopped; n2 took over."), END], ["no alert names n2"]),
+        ([arrival(15, "active", "webhook 500"), END], ["no alert names n2", "an end without its alert: id"]),
+        ([ALERT, arrival(40, "resolved", "webhook hangs")], ["no end: id"]),
+        ([ALERT, arrival(20, "resolved")], ["resolved while the fault lasted: id"]),
+        ([ALERT, END, arrival(45, "active", severity="critical")], ["active again after its end: id"]),
+    ],
+)
+def test_errors(arrivals: list[Arrival], errors: list[str]) -> None:
+    assert judge(FAULT, arrivals).errors == errors
+
+
+def test_no_heartbeat_is_due_between_a_rejection_and_its_retry() -> None:
+    arrivals = [arrival(15, "active", "webhook 404"), arrival(25, "active"), END]
+    assert list(failing_periods(arrivals)) == [("gateway1", 18, 25)]

@@ -1,0 +1,19 @@
+"""Runs `helios-gateway` with a wall clock that another process sets: `wrong_clock.py FILE OPTIONS`.
+
+The first byte of the file is the error in hours, signed. The product gets each time that it records or compares from
+these two functions. libfaketime is no alternative: it breaks `time.sleep`, and starves a process with threads.
+"""
+
+import mmap
+import runpy
+import sys
+import time
+from pathlib import Path
+
+if __name__ == "__main__":
+    with Path(sys.argv.pop(1)).open("rb") as file:
+        hours = memoryview(mmap.mmap(file.fileno(), 1, access=mmap.ACCESS_READ)).cast("b")
+    right_ns = time.time_ns
+    time.time_ns = lambda: right_ns() + hours[0] * 3_600 * 10**9
+    time.time = lambda: time.time_ns() / 10**9
+    runpy.run_module("helios_gateway", run_name="__main__")
