@@ -49,7 +49,7 @@ class StopReason(Enum):
     TERMINATED = auto()  # any other signal
     FAILED = auto()
     OUTPUT_CLOSED = auto()
-    CREDENTIALS_REFUSED = auto()  # by every gateway
+    CREDENTIALS_REFUSED = auto()  # the user has declined the login to every server
 
 
 @dataclass(frozen=True)

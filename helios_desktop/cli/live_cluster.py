@@ -5,7 +5,7 @@ import random
 import time
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, TextIO
 
@@ -23,7 +23,7 @@ from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import duration_text
-from helios_desktop.core.model.observation import Cause, ClockChange, Kind, Observation, Phase
+from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.alerting import notifying
@@ -42,15 +42,8 @@ from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.system.terminal import escaped_line
 
-RETRY_INTERVAL_S: Final = 30.0
-"""How often to retry gateways that have rejected the connection after it had worked, for example without admin role."""
 CLOSE_TIMEOUT_S: Final = 1.5
 
-_STOPPED_PHASES: Final = frozenset({Phase.REJECTED, Phase.CLOSED})
-_PERMANENT_CAUSES: Final = frozenset(
-    {Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED, Cause.SSH_DENIED, Cause.SSH_CANCELLED}
-)
-"""A command cannot ask for other credentials, and to retry the same ones would lock the account."""
 _EXIT_CODES: Final = {
     FailureKind.CREDENTIALS_REFUSED: ExitCode.CREDENTIALS_REFUSED,
     FailureKind.NOT_ADMIN: ExitCode.NOT_ADMIN,
@@ -114,8 +107,8 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
 class Watch:
     """Runs a monitor. `on_connected` is called once, after the first valid status.
 
-    `report` is called with a sentence if it starts during an outage, and later for each gateway that refuses the
-    credentials. The others continue.
+    `report` is called with a sentence if it starts during an outage, and later for each server that rejects the
+    connection. Once it has worked, the monitor retries everything.
     """
 
     def __init__(
@@ -131,9 +124,8 @@ class Watch:
             gateways=gateways,
             is_known=bool(config.saved_id) or monitor.knows_members,
         )
-        self._refusals: set[tuple[str, Phase]] = set()
+        self._refusals: dict[str, Cause] = {}
         self._result: asyncio.Future[CommandResult] = asyncio.get_running_loop().create_future()
-        self._retry_timer: asyncio.TimerHandle | None = None
 
     @property
     def has_seen_outage(self) -> bool:
@@ -160,9 +152,8 @@ class Watch:
                 return await self._result
         finally:
             remove_listener()
-            for timer in (time_limit, self._retry_timer):
-                if timer is not None:
-                    timer.cancel()
+            if time_limit is not None:
+                time_limit.cancel()
             running.cancel()
             await asyncio.wait({running}, timeout=CLOSE_TIMEOUT_S)
 
@@ -177,38 +168,25 @@ class Watch:
                 others = ", also the members that were found earlier" if self._monitor.knows_members else ""
                 self._report(f"{first_connection.outage.sentence} Still trying{others}.")
         elif not was_established:
+            self._monitor.config = replace(self._monitor.config, is_unattended=True)
             self._on_connected()
             self._handle_refusals()
         elif observation.kind is Kind.CONNECTION:
             self._handle_refusals()
 
     def _handle_refusals(self) -> None:
-        """Report refused credentials, stop if no gateway is left, and schedule a retry for other refusals."""
+        """Report each rejection once, and stop if the user has declined the logins to all servers."""
         observers = self._monitor.state.observers.values()
         for observer in observers:
-            refusal = (observer.name, observer.phase)
-            if observer.cause not in _PERMANENT_CAUSES:
-                self._refusals.discard(refusal)  # it is live again
-            elif refusal not in self._refusals:
-                self._refusals.add(refusal)
-                self._report(f"{observer.name}: {explain(observer.cause, failure_detail(observer), observer.server)}")
-        rejected = [observer for observer in observers if observer.phase is Phase.REJECTED]
-        temporary = [observer for observer in rejected if observer.cause not in _PERMANENT_CAUSES]
-        if rejected and not temporary and all(observer.phase in _STOPPED_PHASES for observer in observers):
+            if observer.phase is Phase.REJECTED or observer.cause is Cause.BAD_CREDENTIALS:
+                if self._refusals.get(observer.name) is not observer.cause:
+                    self._refusals[observer.name] = observer.cause
+                    explanation = explain(observer.cause, failure_detail(observer), observer.server)
+                    self._report(f"{observer.name}: {explanation}")
+            elif observer.phase in RECEIVING:
+                self._refusals.pop(observer.name, None)
+        if {observer.cause for observer in observers if observer.phase is not Phase.CLOSED} == {Cause.SSH_CANCELLED}:
             self.stop(CommandResult(StopReason.CREDENTIALS_REFUSED))
-        elif temporary and self._retry_timer is None:
-            self._retry_timer = asyncio.get_running_loop().call_later(RETRY_INTERVAL_S, self._retry)
-
-    def _retry(self) -> None:
-        self._retry_timer = None
-        observers = self._monitor.state.observers.values()
-        self._monitor.reconnect_now(
-            {
-                observer.name
-                for observer in observers
-                if observer.phase is Phase.REJECTED and observer.cause not in _PERMANENT_CAUSES
-            }
-        )
 
     def _on_monitor_done(self, running: asyncio.Task[None]) -> None:
         if not running.cancelled() and not self._result.done():

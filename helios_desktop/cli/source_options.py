@@ -13,11 +13,12 @@ from urllib.parse import unquote
 import click
 from click.shell_completion import CompletionItem
 
-from helios_desktop.cli.options import FILE, Callback, Decorator, combined, number
+from helios_desktop.cli.options import Callback, combined, number
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.prompt import prompt_at
 from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.connection_options import connection_options
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
@@ -97,47 +98,12 @@ def _complete(context: click.Context, _argument: click.Parameter, incomplete: st
     return context.command.shell_complete(context, incomplete) or [CompletionItem(incomplete, type="file")]
 
 
-def _file_option(*names: str, meaning: str) -> Decorator:
-    return click.option(*names, metavar="FILE", type=FILE, help=meaning)
-
-
-# Apart from the first three, each parameter has the name of a field of `SourceOptions` or `DemoOptions`.
+# Apart from SOURCE, --connect and --endpoints, each is named like a field of `SourceOptions` or `DemoOptions`.
 _OPTIONS: Final = combined(
     [
         click.argument("name", metavar="[SOURCE]", required=False, shell_complete=_complete),
         click.option("--connect", metavar="SOURCE", help="A cluster, even if its name is that of a file or a command."),
-        click.option("--endpoints", metavar="URLS", help="The members of etcd, as for etcdctl."),
-        click.option("--user", "username", metavar="NAME", default="", help="Username."),
-        _file_option("--password-file", meaning="File with the password in its first line."),
-        _file_option("--token-file", meaning="File with the token in its first line."),
-        _file_option("--ca-file", "--cacert", meaning="Trust the certificates in this file (PEM)."),
-        _file_option("--cert", "cert_file", meaning="Client certificate (PEM)."),
-        _file_option("--key", "key_file", meaning="Private key of the client certificate (PEM)."),
-        click.option(
-            "--tls-server-name",
-            metavar="HOST",
-            default="",
-            help="Host name in the server's certificate, if it differs from the address, as with an SSH tunnel.",
-        ),
-        click.option(
-            "--insecure-skip-tls-verify",
-            is_flag=True,
-            help="Accept any certificate. Anyone on the network path can then pose as the cluster.",
-        ),
-        click.option(
-            "--metrics-port",
-            metavar="PORT",
-            type=number(int, 0, 65_535),
-            default="0",
-            help="Port of etcd's metrics (default: the client port, and those of the known distributions).",
-        ),
-        click.option("--jump-host", metavar="HOST", default="", help="Reach ssh:// through this host, as with ssh -J."),
-        click.option(
-            "--allow-plain-text",
-            "allows_plain_text",
-            is_flag=True,
-            help="Send the password or token unencrypted to another machine.",
-        ),
+        connection_options,
         click.option("--demo", "is_demo", is_flag=True, help="A simulated cluster."),
         click.option("--nodes", metavar="N", type=number(int, 1, 9), help="Number of nodes of the demo (default: 3)."),
         click.option(

@@ -1,6 +1,7 @@
 """The command line of `helios-gateway`. It imports the service only to serve, because that takes a second."""
 
 import contextlib
+import dataclasses
 import os
 import sys
 from collections.abc import Mapping, Sequence
@@ -10,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 import click
 from click.core import ParameterSource
 
+from helios_desktop.core.config.connection_options import connection_options
 from helios_desktop.core.system.command_line import Group, run_program, write_output
 from helios_desktop.core.system.terminal import escaped_output
 from helios_desktop.core.system.version import DISTRIBUTION
@@ -70,6 +72,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     metavar="SOURCE",
     help="A real cluster: ssh://cp1, etcd://10.0.0.1:2379, or the name of a saved cluster. Can be repeated.",
 )
+@connection_options
 @click.option("--nats", metavar="ADDRESS", help="Share observations with other gateways, over NATS JetStream.")
 @click.option("--host", metavar="HOST", help="Address to listen on (default: 127.0.0.1).")
 @click.option("--port", type=int, metavar="PORT", help="First port; 0 selects a free one (default: 8080).")
@@ -94,7 +97,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
 def command(context: click.Context, /, **options: Any) -> None:
     """Watch and record Raft clusters, and serve them as a Helios gateway.
 
-    Without --cluster, serve a simulated one. `helios-gateway user` manages the accounts.
+    Without --cluster, serve a simulated one. The options from --user to --allow-plain-text are for the connection to
+    each real cluster. `helios-gateway user` manages the accounts.
     """
     os.umask(0o077)  # accounts and recordings are private
     given = {
@@ -112,6 +116,8 @@ def command(context: click.Context, /, **options: Any) -> None:
 
 def _serve(options: Mapping[str, Any]) -> None:
     """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
+    from helios_desktop.core.config.resolve import SourceOptions  # noqa: PLC0415 - slow
+    from helios_desktop.core.sources.address import etcd_endpoints  # noqa: PLC0415 - slow
     from helios_desktop.core.system.process import take_secrets  # noqa: PLC0415 - slow
     from helios_gateway import service  # noqa: PLC0415 - slow
     from helios_gateway.admission.limits import raise_open_files  # noqa: PLC0415 - slow
@@ -126,15 +132,22 @@ def _serve(options: Mapping[str, Any]) -> None:
     arguments = {
         path: reading.ConfigArgument(_option(name), options[name]) for name, path in _KEYS.items() if name in options
     }
+    if "endpoints" in options:
+        if options.get("cluster", ("etcd",)) != ("etcd",):
+            raise click.UsageError("use either --cluster or --endpoints, not both")
+        arguments[_KEYS["cluster"]] = reading.ConfigArgument("--endpoints", [etcd_endpoints(options["endpoints"])])
+    access = {one.name: options[one.name] for one in dataclasses.fields(SourceOptions) if one.name in options}
 
     def read_config() -> "Config":
         return service.check_files(reading.read_config(file, os.environ, arguments))
 
     try:
         config = read_config()
+        if access and not config.cluster.sources:
+            raise click.UsageError(f"{_option(next(iter(access)))} is for a real cluster: add --cluster SOURCE")
         if "check_config" in options:
             write_output(sys.stdout, f"{PROGRAM}: {file or 'the configuration'} is valid\n")
-        elif not service.serve(config, read_config, secrets):
+        elif not service.serve(config, read_config, secrets, SourceOptions(**access)):
             raise click.Abort  # the cause is in the log
     except reading.ConfigError as error:
         raise click.UsageError(str(error)) from None
@@ -143,4 +156,4 @@ def _serve(options: Mapping[str, Any]) -> None:
 
 
 def _option(name: str) -> str:
-    return f"--{name.replace('_', '-')}"
+    return next(option.opts[0] for option in command.params if option.name == name)

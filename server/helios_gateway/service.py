@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
+from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.setting_schema import settings_of
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.process import tune
@@ -27,7 +28,7 @@ from helios_gateway.config.reading import ConfigError, LoadedConfig, changed_key
 from helios_gateway.config.schema import Config, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.heartbeat import send_heartbeats
-from helios_gateway.recorder.observed_cluster import SourceError, open_clusters
+from helios_gateway.recorder.observed_cluster import SourceError, open_clusters, reload_alert_settings
 
 _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
@@ -88,8 +89,8 @@ class GatewayService:
     """Runs a gateway until it is stopped.
 
     SIGTERM and SIGINT wait for clients to disconnect; a second signal stops immediately. SIGHUP reloads the
-    configuration and the certificate. `read_config` returns the current, checked configuration, or raises
-    `ConfigError`.
+    configuration and the certificate, and calls `on_reload`. `read_config` returns the current, checked configuration,
+    or raises `ConfigError`.
     """
 
     def __init__(
@@ -100,12 +101,14 @@ class GatewayService:
         read_config: Callable[[], Config],
         certificates: Certificates | None,
         notifier: SystemdNotifier,
+        on_reload: Callable[[], None] = lambda: None,
     ) -> None:
         self._gateway = gateway
         self._config = config
         self._read_config = read_config
         self._certificates = certificates
         self._notifier = notifier
+        self._on_reload = on_reload
         self._stop = asyncio.Event()
         self._stop_now = asyncio.Event()
 
@@ -142,6 +145,7 @@ class GatewayService:
             self._apply_config(self._read_config())
         except (ConfigError, CertificateError, AccountFileError) as error:
             _log.error("reload failed, the previous configuration stays in use: %s", error)
+        self._on_reload()
         self._notifier.send(READY=1)
 
     def _apply_config(self, config: Config) -> None:
@@ -239,11 +243,11 @@ def check_files(loaded: LoadedConfig) -> Config:
     return loaded.config
 
 
-def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[str, str]) -> bool:
+def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[str, str], access: SourceOptions) -> bool:
     """Serve until SIGINT or SIGTERM, and return True. If the gateway fails, return False.
 
     `read_config` reloads the configuration on SIGHUP. `secrets` are the environment variables with passwords and
-    tokens. Raises `START_ERRORS`.
+    tokens. `access` says how to connect to each real cluster. Raises `START_ERRORS`.
     """
     tune()
     logs.configure(config.log.level, config.log.format)
@@ -255,20 +259,29 @@ def serve(config: Config, read_config: Callable[[], Config], secrets: Mapping[st
         if not accounts.is_demo():
             file.load()
         with asyncio.Runner(loop_factory=_loop_factory()) as runner:
-            return runner.run(_serve(config, read_config, accounts, secrets))
+            return runner.run(_serve(config, read_config, accounts, secrets, access))
     finally:
         file.close()
         logs.reset()
 
 
 async def _serve(
-    config: Config, read_config: Callable[[], Config], accounts: DemoOrStoredAccounts, secrets: Mapping[str, str]
+    config: Config,
+    read_config: Callable[[], Config],
+    accounts: DemoOrStoredAccounts,
+    secrets: Mapping[str, str],
+    access: SourceOptions,
 ) -> bool:
-    clusters = await open_clusters(config.cluster, secrets)
+    clusters = await open_clusters(config.cluster, secrets, access)
     certificates = _certificates(config)
     gateway = Gateway(clusters, _options(config, accounts, certificates))
     service = GatewayService(
-        gateway, config, read_config=read_config, certificates=certificates, notifier=SystemdNotifier(os.environ)
+        gateway,
+        config,
+        read_config=read_config,
+        certificates=certificates,
+        notifier=SystemdNotifier(os.environ),
+        on_reload=lambda: reload_alert_settings(clusters.values(), SettingsFile()),
     )
 
     def announce() -> None:

@@ -4,7 +4,7 @@ import asyncio
 import io
 import os
 import random
-from collections.abc import Container, Sequence
+from collections.abc import Sequence
 
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -73,7 +73,6 @@ class ScriptedMonitor(Monitor):
         super().__init__(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
         self._script = script
         self.has_played = asyncio.Event()
-        self.reconnects = 0
 
     async def run(self) -> None:
         """Receive the script."""
@@ -82,10 +81,6 @@ class ScriptedMonitor(Monitor):
             await asyncio.sleep(0)
         self.has_played.set()
         await asyncio.Event().wait()
-
-    def reconnect_now(self, observers: Container[str] | None = None) -> None:
-        """Count the calls."""
-        self.reconnects += 1
 
 
 def monitor_of(

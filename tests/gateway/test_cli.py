@@ -4,11 +4,14 @@ import os
 import socket
 import subprocess
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from helios_desktop.core.system.version import program_version
+from helios_gateway.accounts.account_database import AccountDatabase
+from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.admission.limits import Limits
 from helios_gateway.cli import main
 
@@ -78,3 +81,22 @@ def test_silent_client_is_disconnected_within_60_seconds() -> None:
 def test_version_is_that_of_the_distribution(capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--version"]) == 0
     assert capsys.readouterr().out == f"helios-gateway {program_version()}\n"
+
+
+@pytest.mark.parametrize(
+    ("arguments", "says"),
+    [
+        (["--cacert", "ca.pem"], "--ca-file is for a real cluster"),
+        (["--cluster", "ssh://cp1", "--endpoints", "one:2379"], "either --cluster or --endpoints"),
+        (["--endpoints", "one:2379", "--key", "client.key"], "A private key needs its certificate"),
+    ],
+)
+def test_connection_options_are_checked_at_the_start(
+    arguments: list[str], says: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    accounts = tmp_path / "accounts.sqlite"
+    with closing(AccountDatabase(accounts)) as database:
+        database.add("ada", "hash", AccountRole.ADMIN)
+    monkeypatch.setenv("HELIOS_GATEWAY_ACCOUNTS_FILE", str(accounts))
+    assert main(arguments)
+    assert says in capsys.readouterr().err

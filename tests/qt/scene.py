@@ -3,7 +3,7 @@
 import json
 import random
 import sys
-from collections.abc import Callable, Container, Mapping
+from collections.abc import Callable, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -53,7 +53,7 @@ class SpyMonitor(Monitor):
         super().subscribe(topics)
         self.asked.append(topics)
 
-    def reconnect_now(self, observers: Container[str] | None = None) -> None:
+    def reconnect_now(self) -> None:
         """Count it."""
         self.reconnects += 1
 

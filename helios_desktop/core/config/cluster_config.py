@@ -1,7 +1,7 @@
 """How to connect to a cluster: addresses, credentials and trusted certificates; and how much of it to record."""
 
 import math
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
@@ -47,6 +47,8 @@ class ClusterConfig:
     jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
     ask:                 asks the user for what SSH needs; None if there is no user
     past:                what a monitor begins with
+    is_unattended:       no user reconnects, so a monitor also retries what was rejected
+    read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
     """
 
     name: str
@@ -66,6 +68,10 @@ class ClusterConfig:
     jump_hosts: tuple[Address, ...] = ()
     ask: Ask | None = field(default=None, compare=False)
     past: Past | None = field(default=None, compare=False)
+    is_unattended: bool = False
+    read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(
+        default=None, compare=False, repr=False
+    )
 
     @property
     def address(self) -> Address:

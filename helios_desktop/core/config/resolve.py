@@ -4,9 +4,10 @@ import asyncio
 import logging
 import os
 import socket
-from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -74,7 +75,7 @@ class InvalidSourceError(ResolveError):
 
 
 class MissingLoginError(InvalidSourceError):
-    """The cluster needs a login, and a part of it is missing. The text names options of `helios-desktop`."""
+    """The cluster needs a login, and a part of it is missing."""
 
 
 async def resolve_cluster(
@@ -85,12 +86,14 @@ async def resolve_cluster(
     environment: Mapping[str, str],
     prompt: Ask | None,
     allows_anonymous: bool = False,
+    is_unattended: bool = False,
 ) -> ClusterConfig:
     """Return the addresses and credentials of `source`, which is not the demo.
 
     Secrets are looked up in files on the command line, in the environment, and in the keyring (for a saved cluster). If
     there is none, `prompt` asks for the password; it is None without a user. That comes last, when nothing else can
     fail. It also gets the questions of SSH later. With `allows_anonymous`, no secret is needed if there is no username.
+    With `is_unattended`, a file that cannot be used yet is only logged, since it is read again later.
     Raises `ResolveError`.
     """
     saved_cluster = _saved_cluster(source.name, saved_clusters)
@@ -100,18 +103,22 @@ async def resolve_cluster(
     addresses = with_tls(_addresses(source.name, saved_cluster, saved_clusters), tls)
     username = source.username or ("" if saved_cluster is None else saved_cluster.username)
     allows_plain_text = source.allows_plain_text or (saved_cluster is not None and saved_cluster.allows_plain_text)
-    _check_tls(source, addresses, tls)
+    _check_tls_options(source, addresses)
     jump_hosts = _jump_hosts(source, saved_cluster, addresses)
     if not 0 <= source.metrics_port <= _MAX_PORT:
         raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {_MAX_PORT}.")
-    if not allows_plain_text and (username or needs_login(addresses)):
-        await _refuse_plain_text(addresses)
     # Without a username, secrets in the environment are not for a source that needs no login.
     has_login = bool(username) or needs_login(addresses)
-    credentials = _given_credentials(source, username, environment if has_login else {})
-    # The keyring has the secrets of the saved user only.
-    if credentials is None and saved_cluster is not None and username == saved_cluster.username:
-        credentials = await load_credentials(saved_cluster, secrets)
+    if has_login and not allows_plain_text:
+        await _refuse_plain_text(addresses, may_resolve_later=is_unattended)
+    find_credentials = partial(
+        _find_credentials, source, username, environment if has_login else {}, saved_cluster, secrets
+    )
+    with _unusable_files(source, is_logged=is_unattended):
+        check_tls_files(addresses, tls)
+    credentials: Credentials | None = Credentials()
+    with _unusable_files(source, is_logged=is_unattended):
+        credentials = await find_credentials()
     if credentials is None:
         is_anonymous = (allows_anonymous or not needs_login(addresses)) and not username
         credentials = Credentials() if is_anonymous else await _ask_password(username, short_name(addresses), prompt)
@@ -124,6 +131,8 @@ async def resolve_cluster(
         metrics_port=source.metrics_port or (0 if saved_cluster is None else saved_cluster.metrics_port),
         jump_hosts=jump_hosts,
         ask=prompt,
+        is_unattended=is_unattended,
+        read_credentials=partial(_read_again, source, find_credentials),
     )
     if config.skips_verify:
         _log.warning("%s: %s %s", config.name, NOT_VERIFIED, NOT_VERIFIED_ADVICE)
@@ -139,6 +148,41 @@ async def resolve_cluster(
         login_path=saved_cluster.login_path,
         saved_id=saved_cluster.id,
     )
+
+
+@contextmanager
+def _unusable_files(source: SourceOptions, *, is_logged: bool) -> Iterator[None]:
+    """Log that a file cannot be used, or raise `ResolveError`."""
+    try:
+        yield
+    except InvalidSourceError:
+        raise
+    except (ResolveError, TrustError) as error:
+        if not is_logged:
+            raise ResolveError(str(error)) from None
+        _log.error("%s: %s The file is read again until it works.", source.name, error)
+
+
+async def _find_credentials(
+    source: SourceOptions,
+    username: str,
+    environment: Mapping[str, str],
+    saved_cluster: SavedCluster | None,
+    secrets: Secrets,
+) -> Credentials | None:
+    credentials = _given_credentials(source, username, environment)
+    # The keyring has the secrets of the saved user only.
+    if credentials is None and saved_cluster is not None and username == saved_cluster.username:
+        return await load_credentials(saved_cluster, secrets)
+    return credentials
+
+
+async def _read_again(source: SourceOptions, find: Callable[[], Awaitable[Credentials | None]]) -> Credentials | None:
+    with suppress(ResolveError, OSError):
+        # A pipe can be read only once.
+        if all(path is None or path.is_file() for path in (source.password_file, source.token_file)):
+            return await find()
+    return None
 
 
 def _saved_cluster(name: str, saved_clusters: SavedClusters) -> SavedCluster | None:
@@ -185,20 +229,20 @@ def _server_name(text: str) -> str:
         raise InvalidSourceError(sentence) from None
 
 
-async def _is_local(address: Address) -> bool:
+async def _is_local(address: Address, *, if_unknown: bool) -> bool:
     """Return whether the host is this machine. The connection checks the IP address again, in case it changes."""
     if not address.may_be_local:
         return False
     try:
         found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
     except (OSError, UnicodeError):
-        return False
+        return if_unknown
     return any(Address("http", str(ip[0]), address.port).is_loopback for *_kind, ip in found)
 
 
-async def _refuse_plain_text(addresses: Sequence[Address]) -> None:
+async def _refuse_plain_text(addresses: Sequence[Address], *, may_resolve_later: bool) -> None:
     for address in addresses:
-        if not (address.is_encrypted or await _is_local(address)):
+        if not (address.is_encrypted or await _is_local(address, if_unknown=may_resolve_later)):
             sentence = explain(Cause.PLAIN_TEXT, address.name).sentence
             raise InvalidSourceError(f"{sentence} Use https://, or allow it with --allow-plain-text.")
 
@@ -252,16 +296,12 @@ def _tls(source: SourceOptions, saved_cluster: SavedCluster | None) -> Tls:
     )
 
 
-def _check_tls(source: SourceOptions, addresses: Sequence[Address], tls: Tls) -> None:
+def _check_tls_options(source: SourceOptions, addresses: Sequence[Address]) -> None:
     # For etcd they are ignored, as etcdctl does, since they often come from the environment.
     if (source.ca_file or source.tls_server_name) and not any(one.is_encrypted or one.is_plain for one in addresses):
         option = "A CA file" if source.ca_file else "A TLS server name"
         listed = ", ".join(map(str, addresses))
         raise InvalidSourceError(f"{option} has no effect with {listed}: use https://, or leave it out.")
-    try:
-        check_tls_files(addresses, tls)
-    except TrustError as error:
-        raise ResolveError(str(error)) from None
 
 
 def _given_credentials(source: SourceOptions, username: str, environment: Mapping[str, str]) -> Credentials | None:

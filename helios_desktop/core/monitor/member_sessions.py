@@ -1,10 +1,11 @@
 """The sessions of one monitor: one per address, and one per member that is found, each within its limits."""
 
 import asyncio
+import dataclasses
 import logging
 import random
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Protocol
+from typing import Final, Protocol
 
 from msgspec.structs import replace
 
@@ -18,6 +19,7 @@ from helios_desktop.core.model.observation import (
     Kind,
     Observation,
     Phase,
+    connection_change,
     connection_observation,
 )
 from helios_desktop.core.model.report import safe_name
@@ -34,10 +36,14 @@ from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.retry import UnattendedRetries
 from helios_desktop.core.sources.source import Identity, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
+
+READ_CREDENTIALS_NS: Final = 5 * NS
+"""How often to check for new credentials while a session is rejected."""
 
 _log = logging.getLogger(__name__)
 
@@ -96,6 +102,11 @@ class MemberSessions:
         self._may_recall = may_recall
         self._recalled: dict[str, Identity] = {}
         """The sessions with members that were found before this start, until a member list confirms them."""
+        self._opened: dict[str, tuple[Address, str | None, Credentials]] = {}
+        """By session: its address, node and credentials."""
+        self._retries = UnattendedRetries()
+        self._reading: asyncio.Task[None] | None = None
+        self._next_reading_ns = 0
 
     def start(self, group: asyncio.TaskGroup) -> None:
         """Run the first sessions in `group`, and later ones until `start_no_more`."""
@@ -117,6 +128,39 @@ class MemberSessions:
             observer = self._owner.state.observers.get(name)
             if observer is not None and observer.node == node and observer.phase is Phase.BACKOFF:
                 session.skip_backoff()
+
+    def on_connection(self, observation: Observation) -> None:
+        """Note a change of the connection of a session."""
+        self._retries.on_change(observation.observer, connection_change(observation), self._steady_ns())
+
+    def retry_rejected(self) -> None:
+        """Retry what waits for a user, if it is due or there are new credentials. Call it about once per second."""
+        now_ns = self._steady_ns()
+        if self._group is None:
+            return
+        for name, cause in self._retries.take_due(now_ns).items():
+            if name in self.by_name:
+                if cause is Cause.BAD_CREDENTIALS:
+                    self._refused.allow(self._opened[name][2])
+                self.by_name[name].reconnect_now()
+        if self._retries.waiting and now_ns >= self._next_reading_ns and (not self._reading or self._reading.done()):
+            self._next_reading_ns = now_ns + READ_CREDENTIALS_NS
+            self._reading = self._group.create_task(self._use_new_credentials(), name="credentials")
+
+    async def _use_new_credentials(self) -> None:
+        """Read the credentials again, and replace the rejected sessions that have other ones."""
+        read = self._owner.config.read_credentials
+        credentials = None if read is None else await read()
+        if credentials is None or self._group is None:
+            return
+        self._owner.config = dataclasses.replace(self._owner.config, credentials=credentials)
+        for name in sorted(self._retries.waiting.keys() & self.by_name.keys()):
+            address, node, used = self._opened[name]
+            if used != credentials:
+                _log.warning("%s: connecting with the new credentials", name)
+                self._refused.allow(credentials)
+                self.by_name.pop(name).stop()
+                self._start_session(self._group, name, address, node)
 
     def fail(self, observation: Observation, error: Exception) -> bool:
         """Restart the session whose observation has raised an exception. Return False if it is not from one."""
@@ -169,6 +213,7 @@ class MemberSessions:
     def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
         self._session_ends[name] = asyncio.get_running_loop().create_future()
         self._allowances[name] = Allowance(SOURCES[address.source].max_bytes_per_minute)
+        self._opened[name] = address, node, self._owner.config.credentials
         before = self._owner.state.observers.get(name)
         options = SessionOptions(
             name,
@@ -191,7 +236,7 @@ class MemberSessions:
     def stop(self, name: str) -> None:
         """Stop a session."""
         self.by_name.pop(name).stop()
-        for by_session in (self._discovered, self._session_ends, self._allowances):
+        for by_session in (self._discovered, self._session_ends, self._allowances, self._opened):
             by_session.pop(name, None)
 
     def _may_start_session(self, name: str) -> bool:

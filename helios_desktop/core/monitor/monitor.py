@@ -19,7 +19,7 @@ too.
 import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable, Container, Coroutine, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final
@@ -233,6 +233,8 @@ class Monitor:
                     self._sessions.start(group)
                 while True:
                     await asyncio.sleep(_until_tick_s(self._steady_ns() - self._phase_ns))
+                    if self.config.is_unattended:
+                        self._sessions.retry_rejected()
                     if self._is_relayed and not self._is_cut_off:
                         continue
                     if not self._is_relayed:
@@ -276,11 +278,10 @@ class Monitor:
         for session in self._sessions.by_name.values():
             session.subscribe(topics)
 
-    def reconnect_now(self, observers: Container[str] | None = None) -> None:
-        """Connect now: skip a backoff, and retry what was rejected. None means all observers."""
-        for name, session in self._sessions.by_name.items():
-            if observers is None or self._is_relayed or name in observers:
-                session.reconnect_now()
+    def reconnect_now(self) -> None:
+        """Connect now: skip a backoff, and retry what was rejected."""
+        for session in self._sessions.by_name.values():
+            session.reconnect_now()
 
     def disconnect(self) -> None:
         """Disconnect from all gateways, and stay offline until `reconnect_now`."""
@@ -309,10 +310,11 @@ class Monitor:
 
     def _on_observation(self, observation: Observation) -> None:
         """Queue an observation. Frames wait until the end of this turn of the event loop, since batches are faster."""
-        if observation.kind is Kind.CONNECTION and observation.observer in self._continued:
-            if connection_change(observation).phase in _CONNECTING:
+        if observation.kind is Kind.CONNECTION:
+            self._sessions.on_connection(observation)
+            if observation.observer in self._continued and connection_change(observation).phase in _CONNECTING:
                 return
-            self._continued.remove(observation.observer)
+            self._continued.discard(observation.observer)
         if self._clock_shift_ns:
             observation = self._with_wall_time(observation)
         if self._is_relayed and observation.kind is not Kind.TICK:

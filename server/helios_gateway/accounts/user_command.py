@@ -1,6 +1,7 @@
 """`helios-gateway user`, which manages the accounts. A running gateway applies changes within a second."""
 
 import getpass
+import ipaddress
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
@@ -141,6 +142,23 @@ def enable(name: str, accounts: Path) -> None:
     with _opened(accounts) as database:
         database.set_disabled(name, is_disabled=False)
     print(f"Enabled {name}")
+
+
+@user.command(cls=_Command)
+@_name_argument
+@click.argument("address")
+@_accounts_option
+def allow(name: str, address: str, accounts: Path) -> None:
+    """Let a user log in from an IP address, however many wrong passwords others send."""
+    try:
+        address = str(ipaddress.ip_address(address))
+    except ValueError:
+        raise click.UsageError("ADDRESS is not an IP address: enter one like 192.0.2.7") from None
+    with _opened(accounts) as database:
+        if database.find(name) is None:
+            raise click.ClickException(f"{accounts} has no account {name}: see `helios-gateway user list`")
+        database.save_login(name, address)
+    print(f"Wrong passwords from other addresses no longer keep {name} out at {address}")
 
 
 @contextmanager

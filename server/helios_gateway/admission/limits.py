@@ -107,7 +107,7 @@ class Limits(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
         PositiveInt,
         setting_info(
             "Wrong passwords from one address without a wait",
-            "For one user, all new addresses together have 20 times as many.",
+            "For one user, all new addresses together have 20 times as many; half of these only for a first attempt.",
         ),
     ] = 5
     login_wait_s: Annotated[PositiveFloat, setting_info("The wait after the next wrong password")] = 1.0

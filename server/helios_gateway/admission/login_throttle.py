@@ -1,6 +1,7 @@
 """Limits on logins: exponential backoff after wrong passwords, and a maximum rate."""
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from typing import Final
@@ -11,6 +12,7 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_gateway.accounts.account_database import MAX_ADDRESSES
 from helios_gateway.accounts.accounts import MAX_USERNAME_LENGTH, Accounts, LoginFailure
 from helios_gateway.admission import http_protocol
+from helios_gateway.admission.addresses import rate_key
 from helios_gateway.admission.limits import Limits
 from helios_gateway.admission.rates import BackoffPolicy, FailureBackoff, Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
@@ -19,6 +21,9 @@ _MAX_CONCURRENT_LOGINS: Final = 2
 """The number of hashing threads, so that each queued attempt is checked against the results of earlier ones."""
 _MAX_GUESSING_ADDRESSES: Final = 20
 """After this many new addresses have used up their free attempts for one user, all new addresses must wait."""
+_SUSPECT_S: Final = 86_400.0
+"""For this long after a wrong password, an address cannot use the reserve."""
+_READ_KNOWN_S: Final = 1.0
 
 
 @dataclass(slots=True)
@@ -33,7 +38,9 @@ class LoginThrottle:
     An address is *known* for a user who has logged in from it, also before a restart. Attackers cannot lock the user
     out there: only wrong passwords for this user from this address count, and known addresses have their own queue. A
     new address has free attempts, which count for all users together. The total for one user from new addresses is
-    limited too, so that a dictionary cannot be tried from many addresses.
+    limited too, so that a dictionary cannot be tried from many addresses. Half of that total is a reserve for
+    addresses without a wrong password, so an attacker must keep finding new ones to keep the user out. Even then, an
+    administrator can make the user's address known.
     """
 
     def __init__(
@@ -53,9 +60,12 @@ class LoginThrottle:
         self._new_address_failures: RateLimiter[str] = RateLimiter(
             Rate(rate_per_address, _MAX_GUESSING_ADDRESSES * limits.login_free), limits.keys
         )
+        self._reserve = _MAX_GUESSING_ADDRESSES * limits.login_free / 2
+        self._suspects: FailureBackoff[str] = FailureBackoff(BackoffPolicy(0, _SUSPECT_S, _SUSPECT_S), limits.keys)
         self._known: dict[str, dict[str, None]] = {}
+        self._read_known_s = -math.inf
         for username, address in accounts.logins():
-            self._known.setdefault(username, {})[address] = None
+            self._add_known(username, address)
 
     async def attempt(
         self, username: str, address: str, log_in: Callable[[], Awaitable[LoginAnswer | LoginFailure]]
@@ -66,6 +76,8 @@ class LoginThrottle:
         """
         # Longer names cannot have an account, so they share one entry.
         name = username if len(username) <= MAX_USERNAME_LENGTH else ""
+        if not self._is_known(name, address) and self._new_address_wait_s(name, address):
+            await self._read_known()
         rejection = self._reject(name, address)
         if rejection is not None:
             return rejection
@@ -99,9 +111,7 @@ class LoginThrottle:
         if self._is_known(name, address):
             wait_s = self._backoff_by_user_and_address.wait_s((name, address), now_s)
         else:
-            wait_s = max(
-                self._backoff_by_address.wait_s(address, now_s), self._new_address_failures.wait_s(name, now_s)
-            )
+            wait_s = self._new_address_wait_s(name, address)
         if wait_s:
             self._rejections.count_rejected_login("limited", address, "a login was rejected after wrong passwords")
             return http_protocol.retry_later(429, "Too many wrong passwords", wait_s)
@@ -110,6 +120,20 @@ class LoginThrottle:
             self._rejections.count_rejected_login("limited", address, "too many logins")
             return http_protocol.retry_later(429, "Too many logins", wait_s)
         return None
+
+    def _new_address_wait_s(self, name: str, address: str) -> float:
+        now_s = self._now_s()
+        reserve = self._reserve if self._suspects.wait_s(address, now_s) else 0.0
+        return max(
+            self._backoff_by_address.wait_s(address, now_s), self._new_address_failures.wait_s(name, now_s, reserve)
+        )
+
+    async def _read_known(self) -> None:
+        """Add the addresses that `helios-gateway user allow` has stored meanwhile."""
+        if self._now_s() - self._read_known_s >= _READ_KNOWN_S:
+            self._read_known_s = self._now_s()
+            for username, address in await asyncio.to_thread(self._accounts.logins):
+                self._add_known(username, address)
 
     def _count(self, name: str, address: str, response: LoginAnswer | LoginFailure) -> None:
         now_s = self._now_s()
@@ -121,6 +145,7 @@ class LoginThrottle:
                 self._backoff_by_user_and_address.add_failure((name, address), now_s)
                 if not self._is_known(name, address):
                     self._new_address_failures.acquire(name, now_s)
+                    self._suspects.add_failure(address, now_s)
             case _:
                 # Wrong passwords for other users still count, because an attacker may have an account too.
                 self._backoff_by_address.forget_failures(
@@ -130,12 +155,14 @@ class LoginThrottle:
     def _is_known(self, name: str, address: str) -> bool:
         return address in self._known.get(name, ())
 
-    async def _save_address(self, name: str, address: str) -> None:
-        addresses = self._known.setdefault(name, {})
-        if address == next(reversed(addresses), None):
-            return
-        addresses.pop(address, None)
-        addresses[address] = None
+    def _add_known(self, name: str, address: str) -> None:
+        addresses, key = self._known.setdefault(name, {}), rate_key(address)
+        addresses.pop(key, None)
+        addresses[key] = None
         if len(addresses) > MAX_ADDRESSES:
             del addresses[next(iter(addresses))]
-        await self._accounts.save_login(name, address)
+
+    async def _save_address(self, name: str, address: str) -> None:
+        if address != next(reversed(self._known.get(name, {})), None):
+            self._add_known(name, address)
+            await self._accounts.save_login(name, address)

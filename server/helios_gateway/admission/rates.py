@@ -52,12 +52,15 @@ class RateLimiter(Generic[K]):
         self._max_keys = max_keys
         self._buckets: OrderedDict[K, LeakyBucket] = OrderedDict()
 
-    def wait_s(self, key: K, now_s: float) -> float:
-        """Return how long the key must wait before its next request; 0 if it need not wait. Nothing is counted."""
+    def wait_s(self, key: K, now_s: float, reserve: float = 0.0) -> float:
+        """Return how long the key must wait before its next request; 0 if it need not wait. Nothing is counted.
+
+        reserve: the part of the burst that this request cannot use, in requests
+        """
         bucket = self._buckets.get(key)
         if bucket is None:
             return 0.0
-        excess = bucket.level(now_s) + 1.0 - self._rate.burst
+        excess = bucket.level(now_s) + 1.0 + reserve - self._rate.burst
         return excess / self._rate.per_s if excess > _ROUNDING_ERROR else 0.0
 
     def acquire(self, key: K, now_s: float) -> float:

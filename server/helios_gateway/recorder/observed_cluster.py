@@ -5,7 +5,7 @@ import logging
 import math
 import random
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from importlib.util import find_spec
@@ -21,6 +21,7 @@ from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.setting_reader import Mistake
+from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
 from helios_desktop.core.journal.paths import journal_folder
@@ -79,9 +80,12 @@ class SourceError(Exception):
     """A real cluster cannot be watched. The text is a message for the user."""
 
 
-async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str]) -> Mapping[str, ClusterBackend]:
+async def open_clusters(
+    settings: ClusterSettings, environment: Mapping[str, str], access: SourceOptions
+) -> Mapping[str, ClusterBackend]:
     """Return the clusters by name, or the simulated one if there are no sources. Raises `SourceError`.
 
+    `access` says how to connect to each of them. A file that cannot be used yet is not an error.
     While real clusters are served, they are recorded, and alerts are sent, according to the settings of this user.
     """
     if not settings.sources:
@@ -92,16 +96,17 @@ async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str
     for source in settings.sources:
         try:
             config = await resolve_cluster(
-                SourceOptions(name=source),
+                dataclasses.replace(access, name=source),
                 saved_clusters=saved_clusters,
                 secrets=secrets,
                 environment=environment,
                 prompt=None,
+                is_unattended=True,
             )
         except MissingLoginError:
             raise SourceError(
                 f"the login at {source} is incomplete: save the cluster with its username in profiles.toml, and its "
-                "password as the credential ID.password, or in HELIOS_PASSWORD"
+                "password as the credential ID.password; or add --user NAME, with --password-file or HELIOS_PASSWORD"
             ) from None
         except ResolveError as error:
             raise SourceError(str(error)) from None
@@ -109,6 +114,18 @@ async def open_clusters(settings: ClusterSettings, environment: Mapping[str, str
             raise SourceError(f"two clusters are called {config.name}: save one of them under another name")
         clusters[config.name] = ObservedCluster(config, SettingsFile(), nats)
     return clusters
+
+
+def reload_alert_settings(clusters: Iterable[ClusterBackend], file: SettingsFile) -> None:
+    """Give the real clusters the alert settings that the file has now, unless it has a mistake."""
+    observed = [cluster for cluster in clusters if isinstance(cluster, ObservedCluster)]
+    settings, mistakes = file.read()
+    if observed and mistakes:
+        line, reason = mistakes[0].line, mistakes[0].reason
+        _log.error("the previous alert settings stay in use: %s, line %s: %s", file.path, line, reason)
+        return
+    for cluster in observed:
+        cluster.use_alert_settings(settings.alerts)
 
 
 def _simulated(settings: ClusterSettings) -> WatchedSimulation:
@@ -148,6 +165,8 @@ class ObservedCluster:
         self._config = config
         self._overview = Overview(config.name, config.environment)
         self._settings = settings
+        self.alert_settings = AlertSettings()
+        """Read from the file when `run` begins."""
         self._monitor: Monitor | None = None
         self._listeners: list[Callable[[Notice], None]] = []
         self._unsent: list[Observation] = []
@@ -168,6 +187,7 @@ class ObservedCluster:
     async def run(self) -> None:
         """Watch and record the cluster until cancelled. After an error, start again: other clusters continue."""
         settings, self._mistakes = self._settings.read()
+        self.alert_settings = settings.alerts
         for mistake in self._mistakes:
             _log.warning("%s, line %s: %s", self._settings.path, mistake.line, mistake.reason)
 
@@ -175,7 +195,7 @@ class ObservedCluster:
             # If all gateways of a stream fail for the same reason, none of them observes.
             return self._stream is None or self._stream.is_holder or bool(self.sharing_problem) or self._has_failed
 
-        async with notifying(self._config, journal_folder(), lambda: settings.alerts, is_sending) as alerting:
+        async with notifying(self._config, journal_folder(), lambda: self.alert_settings, is_sending) as alerting:
             self.notifier = alerting.notifier
             relay = None if self._stream is None else partial(self._stream.run, alerting.notifier)
             idle_tasks = Tasks()
@@ -211,6 +231,10 @@ class ObservedCluster:
                 )
             finally:
                 await idle_tasks.close()
+
+    def use_alert_settings(self, settings: AlertSettings) -> None:
+        """Send alerts according to these settings from now on. They are from a file without mistakes."""
+        self.alert_settings, self._mistakes = settings, ()
 
     @property
     def last_tick_s(self) -> float:

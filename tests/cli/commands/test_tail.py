@@ -10,7 +10,6 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.cli import live_cluster
 from helios_desktop.cli.commands.tail import TailOptions, tail
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.model.event_filter import EventFilter
@@ -172,41 +171,22 @@ async def test_tail_without_status_subscription_needs_no_status(out: OutputStrea
     assert await run(monitor, out, err) == ExitCode.SUCCESS
 
 
-async def test_lost_and_rejected_connections_are_retried(
-    out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(live_cluster, "RETRY_INTERVAL_S", 0.001)
-    lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.REJECTED, Cause.NOT_ADMIN)
-    monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, PONG)
+@pytest.mark.parametrize("cause", [Cause.NOT_ADMIN, Cause.BAD_CREDENTIALS, Cause.SSH_DENIED])
+async def test_rejection_is_reported_once_and_retried(out: OutputStream, err: OutputStream, cause: Cause) -> None:
+    lost, refused = phase(Phase.BACKOFF, Cause.SERVER_CLOSED), phase(Phase.REJECTED, cause)
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, lost, refused, phase(Phase.CONNECTING), refused)
     assert await run(monitor, out, err) == ExitCode.SUCCESS
     assert "connection_lost" in out.getvalue()
     assert "connection_rejected" in out.getvalue()
-    assert monitor.reconnects >= 1
+    assert monitor.config.is_unattended
+    assert err.getvalue().count(f"gw:8080: {explain(cause, '').sentence[:-1]}") == 1
     assert "1 connection lost" in err.getvalue()
 
 
-async def test_refused_password_stops_tail(
-    out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(live_cluster, "RETRY_INTERVAL_S", 0.0)
-    refused = phase(Phase.REJECTED, Cause.BAD_CREDENTIALS, "401 Invalid credentials")
-    monitor = monitor_of(phase(Phase.LIVE), STATUS, PONG, refused, refused)
+async def test_declined_ssh_login_stops_tail(out: OutputStream, err: OutputStream) -> None:
+    monitor = monitor_of(phase(Phase.LIVE), STATUS, phase(Phase.REJECTED, Cause.SSH_CANCELLED))
     assert await run(monitor, out, err, for_s=None) == ExitCode.CREDENTIALS_REFUSED
-    assert monitor.reconnects == 0
-    assert err.getvalue().count(f"gw:8080: {WRONG_PASSWORD}") == 1
-    assert "2 messages" in err.getvalue()
-
-
-@pytest.mark.parametrize("cause", [Cause.SSH_DENIED, Cause.SSH_CANCELLED])
-async def test_refused_or_cancelled_ssh_login_is_not_repeated(
-    out: OutputStream, err: OutputStream, monkeypatch: pytest.MonkeyPatch, cause: Cause
-) -> None:
-    monkeypatch.setattr(live_cluster, "RETRY_INTERVAL_S", 0.0)
-    refused = phase(Phase.REJECTED, cause, observer="other:1")
-    monitor = monitor_of(phase(Phase.LIVE), STATUS, refused, PONG, PONG, PONG, gateways="gw:8080,other:1")
-    assert await run(monitor, out, err) == ExitCode.SUCCESS
-    assert monitor.reconnects == 0
-    assert "other:1: SSH login" in err.getvalue()
+    assert "gw:8080: SSH login" in err.getvalue()
 
 
 @pytest.mark.parametrize("is_refused_first", [True, False])

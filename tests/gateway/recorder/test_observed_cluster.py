@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.series import new_samples
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
@@ -385,9 +386,9 @@ async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeyp
         await asyncio.wait({running})
 
 
-async def test_incomplete_login_does_not_name_options_of_another_program() -> None:
+async def test_incomplete_login_is_an_error_at_the_start() -> None:
     with pytest.raises(SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"):
-        await observed_cluster.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {})
+        await observed_cluster.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions())
 
 
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])
@@ -527,3 +528,25 @@ async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
     assert (named.config.name, named.config.environment) == ("Test", "PROD")
     with JournalReader(journal_of(config, tmp_path / "app")) as reader:
         assert (reader.meta()["cluster"], reader.meta()["environment"]) == ("orders", "PROD")
+
+
+@pytest.mark.parametrize(
+    ("source", "access"),
+    [
+        ("etcd://127.0.0.1:9", SourceOptions(ca_file=Path("not-yet.pem"))),
+        ("etcd://127.0.0.1:9", SourceOptions(username="ops", password_file=Path("not-yet"))),
+        ("http://not-yet.invalid:9", SourceOptions(username="ops")),
+    ],
+)
+async def test_what_can_pass_does_not_prevent_the_start(source: str, access: SourceOptions) -> None:
+    settings = ClusterSettings(sources=(source, "etcd://127.0.0.1:10"))
+    assert len(await observed_cluster.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
+
+
+def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Path) -> None:
+    file = SettingsFile(tmp_path)
+    cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)
+    for text in ('[alerts]\nwebhook = "https://new.example/"\n', "[alerts]\nwebhook = 7\n"):
+        file.path.write_text(text)
+        observed_cluster.reload_alert_settings([cluster], file)
+        assert cluster.alert_settings.webhook == "https://new.example/"

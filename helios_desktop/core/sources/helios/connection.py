@@ -189,6 +189,8 @@ class Connection:
                 self._scheduler.calls = calls
 
     def _connect(self, now_ns: int) -> None:
+        if self.phase is Phase.LIVE and self._rejected_login is not None:
+            self._emit(self._authenticator.fetch_token())
         if self.phase in _CONNECTED_OR_CONNECTING:
             return
         if not self._may_send_secrets:

@@ -218,7 +218,7 @@ class HeliosSession:
         return await self._running.gateway.download_recording(self._connection.token, since_ns, until_ns, path)
 
     def reconnect_now(self) -> None:
-        """Connect now: skip a backoff, and retry what was rejected. Has no effect while connected."""
+        """Connect now: skip a backoff, and retry what was rejected. An open socket stays."""
         self._add_input(Connect())
 
     def skip_backoff(self) -> None:

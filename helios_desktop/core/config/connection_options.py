@@ -1,0 +1,56 @@
+"""The command line options of both programs that say how to connect to a cluster."""
+
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+_Callback = Callable[..., Any]
+
+
+def _file_option(*names: str, meaning: str) -> Callable[[_Callback], _Callback]:
+    return click.option(*names, metavar="FILE", type=click.Path(readable=False, path_type=Path), help=meaning)
+
+
+_OPTIONS: Final = (
+    click.option("--endpoints", metavar="URLS", help="The members of etcd, as for etcdctl."),
+    click.option("--user", "username", metavar="NAME", default="", help="Username."),
+    _file_option("--password-file", meaning="File with the password in its first line."),
+    _file_option("--token-file", meaning="File with the token in its first line."),
+    _file_option("--ca-file", "--cacert", meaning="Trust the certificates in this file (PEM)."),
+    _file_option("--cert", "cert_file", meaning="Client certificate (PEM)."),
+    _file_option("--key", "key_file", meaning="Private key of the client certificate (PEM)."),
+    click.option(
+        "--tls-server-name",
+        metavar="HOST",
+        default="",
+        help="Host name in the server's certificate, if it differs from the address, as with an SSH tunnel.",
+    ),
+    click.option(
+        "--insecure-skip-tls-verify",
+        is_flag=True,
+        help="Accept any certificate. Anyone on the network path can then pose as the cluster.",
+    ),
+    click.option(
+        "--metrics-port",
+        metavar="PORT",
+        type=int,
+        default=0,
+        help="Port of etcd's metrics (default: the client port, and those of the known distributions).",
+    ),
+    click.option("--jump-host", metavar="HOST", default="", help="Reach ssh:// through this host, as with ssh -J."),
+    click.option(
+        "--allow-plain-text",
+        "allows_plain_text",
+        is_flag=True,
+        help="Send the password or token unencrypted to another machine.",
+    ),
+)
+
+
+def connection_options(callback: _Callback) -> _Callback:
+    """Add the options to a command. Apart from `endpoints`, each has the name of a field of `SourceOptions`."""
+    for option in reversed(_OPTIONS):
+        callback = option(callback)
+    return callback
