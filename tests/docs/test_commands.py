@@ -96,11 +96,16 @@ def quick(arguments: list[str], seconds: str) -> list[str]:
             return made
 
 
-def test_helios_gateway_commands_in_the_docs_work(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_helios_gateway_commands_in_the_docs_work(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
     (tmp_path / "password").write_text("correct horse\n")
     for arguments in shown("helios-gateway"):
         if arguments[:1] != ["user"]:
-            assert cli.main([*arguments, "--check-config"]) == 0, arguments
+            with monkeypatch.context() as patch:
+                if "--cluster" in arguments:  # it needs the account that was added before
+                    patch.setenv("HELIOS_GATEWAY_ACCOUNTS_FILE", str(tmp_path / "False.sqlite"))
+                assert cli.main([*arguments, "--check-config"]) == 0, arguments
             continue
         has_own = "--accounts" in arguments
         given = arguments[: arguments.index("--accounts")] if has_own else arguments

@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
-from unittest.mock import Mock
 
 import pytest
 
@@ -15,6 +14,7 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.admission.login_throttle import LoginThrottle
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.cli import main
+from helios_gateway.metrics.counters import Metrics
 
 
 class Attacked:
@@ -22,7 +22,9 @@ class Attacked:
 
     def __init__(self, accounts: AccountFile) -> None:
         self.now_s, self.guesses, self.path = 0.0, 0, accounts.path
-        self._throttle = LoginThrottle(Limits(), RejectionLog(Mock(), lambda: self.now_s), accounts, lambda: self.now_s)
+        self._throttle = LoginThrottle(
+            Limits(), RejectionLog(Metrics(), lambda: self.now_s), accounts, lambda: self.now_s
+        )
 
     async def attack(self, addresses: int, minutes: int) -> None:
         """Guess from each address once per minute, and so use up whatever is allowed."""

@@ -109,7 +109,9 @@ class SshRoute:
         self._has_own_worked = False
         self._has_connected = False
         self._is_down = False
-        self._visits: defaultdict[SshMachine, Attempts] = defaultdict(Attempts)
+        self._visits: defaultdict[SshMachine, Attempts] = defaultdict(
+            lambda: Attempts(has_user=endpoint.ask is not None)
+        )
         self._ports: defaultdict[int, _Port] = defaultdict(_Port)
         self._preparing = asyncio.Lock()
 
@@ -131,7 +133,9 @@ class SshRoute:
                 if not self._is_down or (site.is_local and site.distribution is not None):
                     return
                 # If the member has started, its machine may have, too; or it may have just been installed.
-                await self.locate()
+                # The way through another machine may never work, so a refused login is repeated when it is due.
+                if not (self._own is not None and _is_final(self.own_failure) and self._own.logins.is_due):
+                    await self.locate()
                 if self._own is not None and not _is_final(self.own_failure):
                     self._own.logins.reset()
             self._site = None

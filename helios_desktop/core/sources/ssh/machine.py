@@ -14,7 +14,7 @@ from weakref import WeakValueDictionary
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address, jump_hosts_text
 from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, needs_user
+from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.sources.ssh.askpass import SshQuestion
 from helios_desktop.core.sources.ssh.errors import login_failure, needs_password, sudo_failure
@@ -44,14 +44,21 @@ class Attempts:
     failure: of the last attempt; None if it worked
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, has_user: bool) -> None:
+        """Without a user, those failures are retried after a long time."""
         self.failure: Failure | None = None
+        self._user_pause_s = math.inf if has_user else MAX_LOGIN_RETRY_S
         self._first_s = self._last_s = self._retry_s = -math.inf
+
+    @property
+    def is_due(self) -> bool:
+        """Whether an attempt is allowed now."""
+        return self.failure is None or time.monotonic() >= self._retry_s
 
     @contextlib.contextmanager
     def attempt(self) -> Iterator[None]:
         """Run the block, or raise the last failure again if it is too early."""
-        if self.failure is not None and time.monotonic() < self._retry_s:
+        if self.failure is not None and not self.is_due:
             raise CallError(self.failure)
         try:
             yield
@@ -67,7 +74,7 @@ class Attempts:
             self._first_s = now_s
         pause_s = min(MAX_BACKOFF_S, max(FIRST_BACKOFF_S, (now_s - self._first_s) / 10))
         self.failure, self._last_s = failure, now_s
-        self._retry_s = math.inf if needs_user(failure.cause, has_worked=True) else now_s + pause_s
+        self._retry_s = now_s + (self._user_pause_s if needs_user(failure.cause, has_worked=True) else pause_s)
 
     def reset(self) -> None:
         """Allow an attempt now."""
@@ -87,7 +94,7 @@ class SshMachine:
         self.peer = peer
         self.name = peer or address.host
         self.has_served = False
-        self.logins = Attempts()
+        self.logins = Attempts(has_user=machines.questions.ask is not None)
         self._machines = machines
         self._master: Master | None = None
         self._settings: dict[str, str] = {}

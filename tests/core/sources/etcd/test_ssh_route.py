@@ -209,6 +209,22 @@ async def test_member_gets_its_own_login_or_is_reached_through_another(laptop: L
             assert "no login to cp2" in await message_of(watched, Cause.SSH_UNREACHABLE)
 
 
+async def test_without_a_user_a_refused_login_to_an_unreachable_member_is_repeated(
+    laptop: Laptop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.sources.ssh.machine.MAX_LOGIN_RETRY_S", 0.1)
+    first, second = install(laptop.add_node("cp1")), install(laptop.add_node("cp2"))
+    first.write("/etc/hosts", "0.0.0.0 cp2\n")
+    keys = (second.folder / "etc/ssh/keys").read_text()
+    second.write("/etc/ssh/keys", "")
+    async with serving() as member:
+        endpoint = endpoint_of(member, host="cp2")
+    async with session_with(endpoint) as watched:
+        assert "no login to cp2" in await message_of(watched, Cause.SSH_UNREACHABLE)
+        second.write("/etc/ssh/keys", keys)
+        await message_of(watched, Cause.REFUSED)
+
+
 async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Laptop) -> None:
     first, second = install(laptop.add_node("cp1")), laptop.add_node("cp2")
     first.write("/etc/hosts", "0.0.0.0 cp2\n")
