@@ -149,6 +149,7 @@ class Monitor:
             may_recall=relay is None,
         )
         self._group: asyncio.TaskGroup | None = None
+        self._failing: asyncio.Task[None] | None = None
         self._is_relayed = False
         """Whether a gateway passes on its observations, ticks included."""
         self._is_cut_off = False
@@ -337,7 +338,8 @@ class Monitor:
         """Let `run` raise an error that is not one of a single session: observations were lost."""
         if self._group is None:
             raise error
-        self._group.create_task(_raise(error))
+        # After the first error the group shuts down, and accepts no task for another one.
+        self._failing = self._failing or self._group.create_task(_raise(error))
 
     def _fold(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
         """Fold observations. One that raises an exception is left out, if its session can be restarted."""

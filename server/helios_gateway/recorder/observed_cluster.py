@@ -1,6 +1,7 @@
 """Watches and records real clusters for `helios-gateway`, which serves them to any number of clients."""
 
 import asyncio
+import dataclasses
 import logging
 import math
 import random
