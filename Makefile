@@ -1,5 +1,5 @@
 # All commands for developers. Each target first creates .venv if it is missing, or updates it if the lock has changed.
-.PHONY: help demo test suite test-pythons test-lowest etcd nats chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop ssh-proofs layouts mutants hostile hostile-etcd soak package package-test lock venv clean
+.PHONY: help demo test suite test-pythons test-lowest etcd nats prometheus alerts-proof chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop ssh-proofs layouts mutants hostile hostile-etcd soak package package-test lock venv clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
@@ -10,7 +10,8 @@ export PYTHONDONTWRITEBYTECODE =
 # The folders of the servers that the tests start. If they are empty, the tests search PATH.
 HELIOS_ETCD ?= $(wildcard $(CURDIR)/build/etcd/usr/bin)
 HELIOS_NATS ?= $(wildcard $(CURDIR)/build/nats/usr/sbin)
-export HELIOS_ETCD HELIOS_NATS
+HELIOS_PROMETHEUS ?= $(wildcard $(CURDIR)/build/prometheus/usr/bin)
+export HELIOS_ETCD HELIOS_NATS HELIOS_PROMETHEUS
 
 help:
 	@echo "make demo     open the app on a local demo cluster (without a display: in this terminal)"
@@ -19,6 +20,8 @@ help:
 	@echo "make test-lowest   run all tests with the lowest versions of packages that pyproject.toml allows"
 	@echo "make etcd     download etcd from Debian; without it, the tests that watch a real etcd cluster are skipped"
 	@echo "make nats     download the NATS server from Debian; without it, the tests of several gateways are skipped"
+	@echo "make prometheus  download Prometheus and Alertmanager from Debian; without them, the tests of the rules are skipped"
+	@echo "make alerts-proof  follow docs/alerts.md with them, kill a leader and the gateway, and time the alerts; two minutes"
 	@echo "make lint     run only ruff, mypy and import-linter"
 	@echo "make docs     generate the docs, and build them as HTML"
 	@echo "make screenshots  generate the pictures of the docs"
@@ -65,7 +68,7 @@ test-lowest: $(UV)
 	$(UV) pip compile --resolution lowest-direct $(COMPILE) --all-extras pyproject.toml -o build/lowest.lock
 	$(MAKE) suite VENV=build/lowest LOCK=build/lowest.lock PYTHON="$$(packaging/find-python.sh 3.11)"
 
-etcd nats:
+etcd nats prometheus:
 	@packaging/get-server.sh $@
 
 docs: venv
@@ -92,6 +95,9 @@ fuzz: venv
 chaos: venv
 	@.venv/bin/python -m tests.tools.chaos $(ARGS)
 	@$(if $(ARGS),,.venv/bin/python -m tests.e2e.nats.chaos)
+
+alerts-proof: venv
+	@.venv/bin/python -m tests.tools.alerts_proof
 
 hostile-etcd: venv
 	@.venv/bin/python -m tests.tools.hostile_etcd $(ARGS)

@@ -1,9 +1,14 @@
 #!/bin/sh
-# Unpacks a server, etcd or nats, from Debian 13 into build/, without installing it. Called by `make etcd` and `make nats`;
+# Unpacks etcd, nats or prometheus from Debian 13 into build/, without installing it. Called by make, with that target;
 # works on Debian 12, too, whose own versions are too old for the tests.
 set -eu
 cd "$(dirname "$0")/.."
 name=$1
+case $name in
+etcd) packages="etcd-server etcd-client" ;;
+nats) packages=nats-server ;;
+*) packages="prometheus promtool prometheus-alertmanager" ;;
+esac
 [ ! -d "build/$name" ] || exit 0
 work=$PWD/build/$name-download
 log=$PWD/build/$name.log
@@ -17,11 +22,13 @@ from_debian() {
         -o Dir::State::Lists="$work/lists" -o Dir::Cache="$work/cache" "$@"
 }
 unpack() {
-    from_debian download "$1" && dpkg -x "$1"_*.deb root
+    for package in $packages; do
+        from_debian download "$package" && dpkg -x "$package"_*.deb root || return 1
+    done
 }
-{ from_debian update && cd "$work" && unpack "$name-server" && { [ "$name" != etcd ] || unpack etcd-client; }; } >"$log" 2>&1 || {
+{ from_debian update && cd "$work" && unpack; } >"$log" 2>&1 || {
     variable=HELIOS_$(echo "$name" | tr '[:lower:]' '[:upper:]')
-    echo "$name-server could not be downloaded from Debian (details in build/$name.log). Install it, and set $variable to its folder." >&2
+    echo "$name could not be downloaded from Debian (details in build/$name.log). Install it, and set $variable to its folder." >&2
     exit 1
 }
 mv root "../$name"

@@ -39,7 +39,9 @@ contents:
   - {src: packaging/linux/helios-gateway.sysusers, dst: /usr/lib/sysusers.d/helios-gateway.conf}
   - {src: packaging/linux/helios-gateway.tmpfiles, dst: /usr/lib/tmpfiles.d/helios-gateway.conf}
   - {src: build/package/files/helios-gateway.toml, dst: /etc/helios-gateway.toml, type: config|noreplace}
-  # An .rpm must list its own folder, or it is not removed.
+  # An .rpm must list its own folders, or they are not removed.
+  - {dst: /usr/share/helios-desktop, type: dir}
+  - {src: "packaging/prometheus/*", dst: /usr/share/helios-desktop}
   - {dst: /usr/share/doc/helios-desktop, type: dir}
   - {src: LICENSE, dst: /usr/share/doc/helios-desktop/copyright}
   - {src: build/package/files/LICENCES.txt, dst: /usr/share/doc/helios-desktop/LICENCES.txt}

@@ -366,8 +366,11 @@ class Gateway:
         return Gauges(
             sockets={label: hub.client_count(node) for label, (hub, node) in nodes.items()},
             connections=len(self.client_limits.connections),
-            running={label: hub.cluster.is_running(node) for label, (hub, node) in nodes.items()},
+            running={
+                label: hub.cluster.is_running(node) for label, (hub, node) in nodes.items() if hub.cluster.is_simulated
+            },
             is_ready=self.health.is_ready(),
+            clusters=self.health.readiness(),
         )
 
     def _on_task_failed(self, error: BaseException) -> None:

@@ -1,7 +1,7 @@
 """Whether the gateway does its job for a cluster. `/readyz`, heartbeat, metrics, web page and systemd report this."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum
 
 from helios_desktop.core.cluster.health import ClusterHealth
@@ -28,13 +28,13 @@ class ClusterReadiness:
 
     checks: why each check fails, as sentences without secrets; "" if it passes. One that does not apply is left out
     due:    per channel that is set, how many notifications it has not accepted yet
-    health, incidents: the view and the open incidents; None while the cluster is not observed
+    health, incidents: the view and the open incidents, which can be old while the cluster is not observed
     """
 
     checks: Mapping[Check, str]
     due: Mapping[str, int]
-    health: ClusterHealth | None = None
-    incidents: tuple[Incident, ...] | None = None
+    health: ClusterHealth = field(default_factory=ClusterHealth)
+    incidents: tuple[Incident, ...] = ()
 
     @property
     def problems(self) -> dict[Check, str]:

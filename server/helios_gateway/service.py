@@ -23,6 +23,7 @@ from helios_gateway.admission.access import AccessRules
 from helios_gateway.admission.addresses import is_loopback
 from helios_gateway.admission.certificates import CertificateError, Certificates
 from helios_gateway.admission.connections import Port, PortError
+from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.config.checks import ANY_ADDRESS, check_config, check_exposure
 from helios_gateway.config.reading import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_gateway.config.schema import Config, ServerSettings
@@ -38,7 +39,7 @@ _PINGS_PER_DEADLINE: Final = 2
 _SHUTDOWN_S: Final = 5.0
 """Time limit for everything after the clients have disconnected."""
 _log = logging.getLogger(__name__)
-START_ERRORS: Final = (PortError, SourceError, AccountFileError, CertificateError)
+START_ERRORS: Final = (PortError, SourceError, AccountFileError, CertificateError, MetricsTokenError)
 """Why a gateway with a valid configuration cannot start. Their texts are messages for the user."""
 
 
@@ -74,7 +75,7 @@ def _watchdog_s(environment: Mapping[str, str]) -> float | None:
     return int(interval_us) / 1e6
 
 
-def access_rules(config: Config) -> AccessRules:
+def access_rules(config: Config, metrics_token: str = "") -> AccessRules:
     """Return the configured access rules. The address to listen on is always an allowed host name."""
     server = config.server
     return AccessRules(
@@ -82,6 +83,7 @@ def access_rules(config: Config) -> AccessRules:
         allowed_hosts=(*server.allowed_hosts, server.host),
         is_proxied=server.behind_proxy,
         readonly_may_watch=config.access.readonly_may_watch,
+        metrics_token=metrics_token,
     )
 
 
@@ -143,7 +145,7 @@ class GatewayService:
         self._notifier.send(RELOADING=1, MONOTONIC_USEC=time.monotonic_ns() // 1000)
         try:
             self._apply_config(self._read_config())
-        except (ConfigError, CertificateError, AccountFileError) as error:
+        except (ConfigError, CertificateError, AccountFileError, MetricsTokenError) as error:
             _log.error("reload failed, the previous configuration stays in use: %s", error)
         self._on_reload()
         self._notifier.send(READY=1)
@@ -151,16 +153,17 @@ class GatewayService:
     def _apply_config(self, config: Config) -> None:
         settings, changed = settings_of(Config), changed_keys(self._config, config)
         not_reloaded = [path for path in changed if not settings[path].is_reloadable]
+        metrics_token = read_metrics_token(config.access.metrics_token_file)
         if self._certificates is None or not config.tls.certificate:
             not_reloaded += [path for path in changed if path[0] == "tls"]
         else:
-            # First, because this is the only step that can fail.
+            # First, because no later step can fail.
             self._certificates.reload(Path(config.tls.certificate), Path(config.tls.key))
         had_readonly_watchers = self._config.access.readonly_may_watch
         for path in changed:
             if path not in not_reloaded:
                 self._config = with_value(self._config, path, settings[path].of(config))
-        self._gateway.access.rules = access_rules(self._config)
+        self._gateway.access.rules = access_rules(self._config, metrics_token)
         if had_readonly_watchers and not self._config.access.readonly_may_watch:
             # The permission is checked only when a socket is opened, so open sockets must be closed.
             self._gateway.revoke_non_admins()
@@ -229,10 +232,11 @@ class GatewayService:
 def check_files(loaded: LoadedConfig) -> Config:
     """Check the configuration and the files that it names, and return it.
 
-    Raises `ConfigError`, `CertificateError` or `AccountFileError`.
+    Raises `ConfigError`, `CertificateError`, `MetricsTokenError` or `AccountFileError`.
     """
     check_config(loaded)
     _certificates(loaded.config)
+    read_metrics_token(loaded.config.access.metrics_token_file)
     file = AccountFile(_accounts_path(loaded.config))
     try:
         if file.exists():
@@ -306,7 +310,7 @@ def _options(config: Config, accounts: DemoOrStoredAccounts, certificates: Certi
         host="127.0.0.1" if server.host == "localhost" else server.host,
         port=server.port,
         node=None if server.node == "all" else server.node,
-        rules=access_rules(config),
+        rules=access_rules(config, read_metrics_token(config.access.metrics_token_file)),
         limits=config.limits,
         lifetimes=config.tokens,
         is_deflating=config.websocket.deflate,

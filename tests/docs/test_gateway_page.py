@@ -92,7 +92,7 @@ def families() -> dict[str, set[str]]:
     for counts in (metrics.logins, metrics.refused, metrics.abused, metrics.resumed, metrics.published):
         counts["x"] += 1
     metrics.closed[4401] += 1
-    gauges = Gauges(sockets={"node1": 1}, connections=1, running={"node1": True}, is_ready=True)
+    gauges = Gauges(sockets={"node1": 1}, connections=1, running={"node1": True}, is_ready=True, clusters={})
     text, _ = Exposition(metrics, lambda: gauges).text("text/plain")
     found: dict[str, set[str]] = {}
     for line in text.decode().splitlines():

@@ -1,7 +1,8 @@
 """Which requests are allowed: by token and role, by Host and Origin header, and by the way they reached the gateway."""
 
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from hmac import compare_digest
 from typing import Final
 from urllib.parse import urlsplit
 
@@ -85,12 +86,14 @@ class AccessRules:
                         gateway must be reachable only through the proxy. If False, requests with a proxy's headers are
                         rejected
     readonly_may_watch: whether users who are not admins can open the socket and read `/admin`
+    metrics_token:      the fixed token for `/metrics`; "" for none
     """
 
     allowed_origins: Collection[str] = ()
     allowed_hosts: Collection[str] = ()
     is_proxied: bool = False
     readonly_may_watch: bool = False
+    metrics_token: str = field(default="", repr=False)
 
 
 class AccessPolicy:
@@ -123,6 +126,12 @@ class AccessPolicy:
     def can_watch(self, claims: TokenClaims) -> bool:
         """Return whether the user can open the socket and read `/admin`."""
         return claims.is_admin or self._rules.readonly_may_watch
+
+    def authorize_metrics(self, request: web.Request, auth: AuthService) -> None:
+        """Accept the metrics token (this machine if none is set), or a user who can watch. Raises like `authorize`."""
+        token, sent = self._rules.metrics_token, header_token(request)
+        if not ((sent.isascii() and compare_digest(sent, token)) if token else self.is_local(request)):
+            authorize(request, auth, self.can_watch)
 
     def reject_proxy(self, request: web.Request) -> web.Response | None:
         """Return a response that rejects the request if it came through a proxy and none is configured, otherwise None.

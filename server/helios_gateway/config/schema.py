@@ -94,6 +94,15 @@ class AccessSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
     readonly_may_watch: Annotated[
         bool, setting_info("The roles user and readonly can open the WebSocket and read /admin", is_reloadable=True)
     ] = False
+    metrics_token_file: Annotated[
+        str,
+        setting_info(
+            "File with a fixed token that opens only /metrics",
+            "If empty, systemd's credential metrics-token is used, if there is one.",
+            is_path=True,
+            is_reloadable=True,
+        ),
+    ] = ""
 
 
 class TlsSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):

@@ -8,7 +8,7 @@ from aiohttp import hdrs, web
 
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
-from helios_gateway.admission.access import AccessPolicy, authorize, header_token
+from helios_gateway.admission.access import AccessPolicy, header_token
 from helios_gateway.backend import ClusterBackend
 from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.readiness import Check, ClusterReadiness
@@ -76,10 +76,7 @@ class GatewayHealth:
 
 
 class HealthRoutes:
-    """The routes for health checks and metrics. `gauges` returns the current values for `/metrics`.
-
-    A request to `/metrics` from another machine needs the token of any user.
-    """
+    """The routes for health checks and metrics. `gauges` returns the current values for `/metrics`."""
 
     def __init__(
         self,
@@ -118,8 +115,7 @@ class HealthRoutes:
         return http_protocol.text(200 if is_ready else 503, "\n".join(["ready", *lines] if is_ready else lines))
 
     async def _get_metrics(self, request: web.Request) -> web.StreamResponse:
-        if not self._access.is_local(request):
-            authorize(request, self._auth)
+        self._access.authorize_metrics(request, self._auth)
         if self._exposition is None:
             from helios_gateway.metrics.prometheus import Exposition  # noqa: PLC0415 - slow, and rarely needed
 

@@ -366,8 +366,8 @@ OPERATIONS: Final = (
     Operation(
         (METRICS_PATH,),
         "get",
-        "Metrics for Prometheus; needs no token on this machine",
-        errors={401: _TOKEN_ERRORS[401]},
+        "Metrics for Prometheus; accepts the fixed metrics token, and without one needs no token on this machine",
+        errors=_TOKEN_ERRORS,
     ),
     Operation((OPENAPI_PATH,), "get", "This document", (dict[str, Any],), security=()),
     Operation((ASYNCAPI_PATH,), "get", "The AsyncAPI document of the WebSocket", (dict[str, Any],), security=()),

@@ -13,6 +13,7 @@ from prometheus_client.exposition import choose_encoder
 from prometheus_client.registry import Collector
 
 from helios_gateway.metrics.counters import AbuseReason, Gauges, LoginOutcome, Metrics, RejectionReason, ResumeOutcome
+from helios_gateway.metrics.verdicts import verdict_metrics
 
 
 class Exposition:
@@ -43,10 +44,11 @@ class _GatewayCollector(Collector):
         """Create the metric families. prometheus-client expects new ones for each scrape."""
         yield from self._counters()
         gauges = self._gauges()
-        yield _gauge("ready", "1 if new clients are accepted, as in /readyz", gauges.is_ready)
+        yield _gauge("ready", "1 if /readyz returns 200", gauges.is_ready)
         yield _gauge("connections", "Open connections of any kind", gauges.connections)
         yield _gauge_by_label("sockets", "Open sockets, by the node that they watch", "node", gauges.sockets)
-        yield _gauge_by_label("node_running", "1 if the node is running, 0 if it is stopped", "node", gauges.running)
+        yield _gauge_by_label("node_running", "1 if the simulated node is running", "node", gauges.running)
+        yield from verdict_metrics(gauges.clusters)
 
     def _counters(self) -> Iterator[Metric]:
         metrics = self._metrics

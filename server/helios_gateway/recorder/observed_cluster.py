@@ -340,8 +340,6 @@ class ObservedCluster:
             checks[Check.OBSERVING] = checks[Check.RECORDING] = "Internal error. The log has the details."
         if self._stream is not None:
             checks[Check.SHARING] = self._stream.problem
-        if checks[Check.OBSERVING]:
-            return ClusterReadiness(checks, notifier.due_counts)
         return ClusterReadiness(checks, notifier.due_counts, state.health, state.open_incidents)
 
     def overview(self) -> dict[str, Any] | None:

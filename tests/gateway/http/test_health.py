@@ -49,6 +49,8 @@ async def test_metrics_need_a_token_unless_the_request_comes_from_this_machine(s
             assert (await ask(served, "/metrics", **headers))[0] == 401
         assert (await ask(served, "/metrics", Authorization="Bearer wrong"))[0] == 401
         await served.log_in("viewer", "viewer123")
+        assert (await ask(served, "/metrics", **served.headers))[0] == 403
+        await served.log_in("admin", "admin123")
         status, text = await ask(served, "/metrics", **served.headers)
         assert status == 200
         assert "helios_gateway_ready" in text

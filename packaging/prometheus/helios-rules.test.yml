@@ -1,0 +1,118 @@
+# Run: promtool test rules helios-rules.test.yml
+rule_files: [helios-rules.yml]
+evaluation_interval: 5s
+tests:
+  - name: Two gateways raise one alert per incident, and none for planned work
+    interval: 5s
+    input_series:
+      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", cause="stopped", severity="warning"}'
+        values: 1x5 stale
+      - series: 'helios_cluster_open_incidents{instance="b", cluster="orders", cause="stopped", severity="warning"}'
+        values: 1x5 stale
+      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", cause="rolling_restart", severity="notice"}'
+        values: 1x9
+    alert_rule_test:
+      - {eval_time: 5s, alertname: HeliosIncident}
+      - eval_time: 10s
+        alertname: HeliosIncident
+        exp_alerts:
+          - exp_labels: {cluster: orders, cause: stopped, severity: warning}
+            exp_annotations:
+              summary: "orders has an incident: stopped."
+              description: The web page of the gateway says what happened, and to which member.
+      - {eval_time: 30s, alertname: HeliosIncident}
+
+  - name: Writes that pause for an election raise no alert
+    interval: 5s
+    input_series:
+      - series: 'helios_cluster_writes{cluster="orders", state="stopped"}'
+        values: 0 1 0 1 1 1
+      - series: 'helios_cluster_writes{cluster="orders", state="working"}'
+        values: 1 0 1 0 0 0
+      - series: 'helios_cluster_writes{cluster="billing", state="working"}'
+        values: 1x5
+    alert_rule_test:
+      - {eval_time: 20s, alertname: HeliosWritesStopped}
+      - eval_time: 25s
+        alertname: HeliosWritesStopped
+        exp_alerts:
+          - exp_labels: {cluster: orders, severity: critical}
+            exp_annotations:
+              summary: "Writes to orders are stopped."
+              description: The web page of the gateway says why.
+
+  - name: A gateway is down
+    interval: 5s
+    input_series:
+      - series: 'up{job="helios-gateway", instance="a"}'
+        values: 1 0x9
+      - series: 'up{job="helios-gateway", instance="b"}'
+        values: 1x10
+    alert_rule_test:
+      - {eval_time: 30s, alertname: HeliosGatewayDown}
+      - eval_time: 35s
+        alertname: HeliosGatewayDown
+        exp_alerts:
+          - exp_labels: {job: helios-gateway, instance: a, severity: critical}
+            exp_annotations:
+              summary: "Prometheus cannot scrape helios-gateway."
+              description: Check that it runs, and the error on the page Targets of Prometheus.
+
+  - name: No gateway is scraped
+    interval: 5s
+    input_series:
+      - series: 'up{job="node"}'
+        values: 1x9
+    alert_rule_test:
+      - eval_time: 30s
+        alertname: HeliosGatewayDown
+        exp_alerts:
+          - exp_labels: {job: helios-gateway, severity: critical}
+            exp_annotations:
+              summary: "Prometheus cannot scrape helios-gateway."
+              description: Check that it runs, and the error on the page Targets of Prometheus.
+
+  - name: A gateway does not do its job
+    interval: 5s
+    input_series:
+      - series: 'helios_gateway_observing{cluster="orders"}'
+        values: 1x60 0x70
+      - series: 'helios_gateway_recording{cluster="orders"}'
+        values: 1x60 0x70
+      - series: 'helios_gateway_delivering{cluster="orders"}'
+        values: 1x60 0x70
+      - series: 'helios_gateway_sharing{cluster="orders"}'
+        values: 1x60 0x70
+    alert_rule_test:
+      - {eval_time: 330s, alertname: HeliosNotObserving}
+      - eval_time: 335s
+        alertname: HeliosNotObserving
+        exp_alerts:
+          - exp_labels: {cluster: orders, severity: critical}
+            exp_annotations:
+              summary: "The state of orders is unknown."
+              description: /readyz of the gateway says why.
+      - {eval_time: 360s, alertname: HeliosNotRecording}
+      - eval_time: 365s
+        alertname: HeliosNotRecording
+        exp_alerts:
+          - exp_labels: {cluster: orders, severity: warning}
+            exp_annotations:
+              summary: "orders is not recorded."
+              description: /readyz of the gateway says why.
+      - {eval_time: 360s, alertname: HeliosNotDelivering}
+      - eval_time: 365s
+        alertname: HeliosNotDelivering
+        exp_alerts:
+          - exp_labels: {cluster: orders, severity: critical}
+            exp_annotations:
+              summary: "The gateway's own alerts about orders may not arrive."
+              description: /readyz of the gateway says why.
+      - {eval_time: 600s, alertname: HeliosNotSharing}
+      - eval_time: 605s
+        alertname: HeliosNotSharing
+        exp_alerts:
+          - exp_labels: {cluster: orders, severity: warning}
+            exp_annotations:
+              summary: "The gateway observes orders without NATS."
+              description: /readyz of the gateway says why.

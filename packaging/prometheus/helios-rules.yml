@@ -1,0 +1,60 @@
+# Alerting rules for the metrics of helios-gateway. The name of its scrape job must be helios-gateway.
+# The rules about clusters leave out `instance`, so that several gateways of one cluster raise one alert.
+groups:
+  - name: helios-clusters
+    interval: 5s
+    rules:
+      - alert: HeliosIncident
+        # It keeps the severity of the incident. Planned work is a notice.
+        expr: max by (cluster, cause, severity) (helios_cluster_open_incidents{severity!~"info|notice"}) > 0
+        for: 10s
+        annotations:
+          summary: "{{ $labels.cluster }} has an incident: {{ $labels.cause }}."
+          description: The web page of the gateway says what happened, and to which member.
+      - alert: HeliosWritesStopped
+        expr: max by (cluster) (helios_cluster_writes{state="stopped"}) == 1
+        for: 10s
+        labels: {severity: critical}
+        annotations:
+          summary: "Writes to {{ $labels.cluster }} are stopped."
+          description: The web page of the gateway says why.
+
+  - name: helios-gateway
+    interval: 5s
+    rules:
+      - alert: HeliosGatewayDown
+        expr: up{job="helios-gateway"} == 0 or absent(up{job="helios-gateway"})
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus cannot scrape helios-gateway.
+          description: Check that it runs, and the error on the page Targets of Prometheus.
+      - alert: HeliosNotObserving
+        # Critical, because the alerts of the cluster end when their series do.
+        expr: helios_gateway_observing == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The state of {{ $labels.cluster }} is unknown."
+          description: /readyz of the gateway says why.
+      - alert: HeliosNotRecording
+        expr: helios_gateway_recording == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} is not recorded."
+          description: /readyz of the gateway says why.
+      - alert: HeliosNotDelivering
+        expr: helios_gateway_delivering == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The gateway's own alerts about {{ $labels.cluster }} may not arrive."
+          description: /readyz of the gateway says why.
+      - alert: HeliosNotSharing
+        expr: helios_gateway_sharing == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The gateway observes {{ $labels.cluster }} without NATS."
+          description: /readyz of the gateway says why.

@@ -1,0 +1,45 @@
+"""The fixed token of Prometheus, which opens `/metrics` and nothing else."""
+
+import os
+import re
+import shlex
+import stat
+import sys
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.system.root import open_secret
+
+CREDENTIAL: Final = "metrics-token"
+"""Not `metrics.token`, which is the credential of a cluster with the id `metrics`."""
+_TOKEN: Final = re.compile(rb"[!-~]{32,256}")
+_MAX_BYTES: Final = 1024
+
+
+class MetricsTokenError(Exception):
+    """The token cannot be used. The text is a message for the user."""
+
+
+def read_metrics_token(file: str) -> str:
+    """Return the token in `file`, or else in systemd's credential, or "". Raises `MetricsTokenError`."""
+    folder = os.environ.get("CREDENTIALS_DIRECTORY")
+    if not file and not (folder and Path(folder, CREDENTIAL).exists()):
+        return ""
+    path = Path(file) if file else Path(folder or "", CREDENTIAL)
+    try:
+        mode = path.stat().st_mode
+        if not stat.S_ISREG(mode):
+            raise MetricsTokenError(f"the metrics token {path} is not a regular file")
+        with open_secret(path) as opened:
+            token = opened.read(_MAX_BYTES).strip()
+    except OSError as error:
+        raise MetricsTokenError(f"cannot read the metrics token {path}: {error.strerror or error}") from None
+    if mode & stat.S_IRWXO and sys.platform != "win32":
+        advice = f"run `chmod o= {shlex.quote(str(path))}`"
+        raise MetricsTokenError(f"other users can read or change the metrics token {path}: {advice}")
+    if not _TOKEN.fullmatch(token):
+        raise MetricsTokenError(
+            f"the metrics token {path} is not one word of 32 to 256 ASCII characters: "
+            "create one with `openssl rand -hex 32`"
+        )
+    return token.decode()

@@ -1,0 +1,65 @@
+"""The verdicts about real clusters as metrics. What is unknown has no series: neither 0 nor its last value."""
+
+from collections import Counter
+from collections.abc import Iterator, Mapping
+from enum import StrEnum
+from typing import Final
+
+from prometheus_client.core import GaugeMetricFamily, Metric
+
+from helios_gateway.readiness import Check, ClusterReadiness
+
+DESCRIPTIONS: Final = {
+    "helios_gateway_observing": "1 if the gateway knows the state of the cluster",
+    "helios_gateway_recording": "1 if the gateway records the cluster",
+    "helios_gateway_delivering": "1 unless notifications fail, or the settings have a mistake",
+    "helios_gateway_sharing": "1 if the gateway shares its observations through NATS",
+    "helios_gateway_due_notifications": "Notifications that a channel has not accepted yet",
+    "helios_cluster_health": "1 for the present health of the cluster",
+    "helios_cluster_writes": "1 for the present state of writes",
+    "helios_cluster_has_leader": "1 if the cluster has a leader",
+    "helios_cluster_term": "The term of the leader",
+    "helios_cluster_failure_tolerance": "How many more members can fail before writes stop",
+    "helios_cluster_open_incidents": "Open incidents, by cause and severity",
+    "helios_member_role": "1 for the present role of the member",
+    "helios_member_reachability": "1 for the present reachability of the member, according to its peers",
+}
+_Sample = tuple[str, dict[str, str], int | None]
+"""Name, labels besides `cluster`, and value; None is unknown."""
+
+
+def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric]:
+    """Yield the metric families that have any series."""
+    families = {name: GaugeMetricFamily(name, description) for name, description in DESCRIPTIONS.items()}
+    for cluster, readiness in clusters.items():
+        for name, labels, value in _samples(readiness):
+            if value is not None:
+                families[name].add_sample(name, {"cluster": cluster, **labels}, value)
+    return (family for family in families.values() if family.samples)
+
+
+def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
+    for check, problem in readiness.checks.items():
+        yield f"helios_gateway_{check}", {}, not problem
+    for channel, count in readiness.due.items():
+        yield "helios_gateway_due_notifications", {"channel": channel}, count
+    if Check.OBSERVING in readiness.problems:
+        return
+    health = readiness.health
+    yield from _state_set("helios_cluster_health", health.level)
+    yield from _state_set("helios_cluster_writes", health.writes)
+    yield "helios_cluster_has_leader", {}, health.has_leader
+    yield "helios_cluster_term", {}, health.term
+    yield "helios_cluster_failure_tolerance", {}, health.tolerance
+    for (cause, severity), count in Counter((one.cause, one.severity) for one in readiness.incidents).items():
+        yield "helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count
+    for member in health.members.values():
+        yield from _state_set("helios_member_role", member.role, member=member.id)
+        yield from _state_set("helios_member_reachability", member.reachability, member=member.id)
+
+
+def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:
+    """Yield one series per state, with 1 for the present one; none if that is unknown."""
+    for state in type(present):
+        if "unknown" not in (state, present):
+            yield name, {**labels, "state": state.value}, state is present

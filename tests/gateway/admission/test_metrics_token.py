@@ -1,0 +1,63 @@
+"""The fixed token of Prometheus."""
+
+from pathlib import Path
+
+import aiohttp
+import pytest
+
+from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
+from helios_gateway.config.schema import AccessSettings, Config
+from tests.gateway.test_service import Running, running
+
+TOKEN, NEXT_TOKEN = "a" * 32, "b" * 32
+
+
+def write(path: Path, text: str, mode: int = 0o640) -> str:
+    path.write_text(f"{text}\n")
+    path.chmod(mode)
+    return str(path)
+
+
+async def status(service: Running, token: str, path: str = "/metrics") -> int:
+    async with service.http.get(f"{service.url}{path}", headers={"Authorization": f"Bearer {token}"}) as response:
+        return response.status
+
+
+async def test_token_opens_only_the_metrics_and_is_replaced_by_a_reload(tmp_path: Path) -> None:
+    file = tmp_path / "token"
+    async with running() as one:
+        one.result.append(Config(access=AccessSettings(metrics_token_file=write(file, TOKEN))))
+        one.service.reload()
+        assert [await status(one, token) for token in (TOKEN, "", TOKEN[1:], "ä" * 32)] == [200, 401, 401, 401]
+        assert await status(one, TOKEN, "/admin/cluster/status") == 401
+        with pytest.raises(aiohttp.WSServerHandshakeError, match="401"):
+            await one.http.ws_connect(f"{one.url}/ws/cluster?token={TOKEN}")
+        assert TOKEN not in repr(one.gateway.access.rules)
+        write(file, NEXT_TOKEN)
+        one.service.reload()
+        assert [await status(one, token) for token in (TOKEN, NEXT_TOKEN)] == [401, 200]
+        write(file, "")
+        one.service.reload()
+        assert [await status(one, token) for token in ("", NEXT_TOKEN)] == [401, 200]
+
+
+def test_token_can_be_a_credential_of_systemd(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("CREDENTIALS_DIRECTORY", str(tmp_path))
+    assert read_metrics_token("") == ""
+    write(tmp_path / "metrics-token", TOKEN, 0o400)
+    assert read_metrics_token("") == TOKEN
+
+
+@pytest.mark.parametrize(
+    ("text", "mode", "advice"), [("SECRET", 0o600, "openssl rand"), (f"SECRET{TOKEN}", 0o644, "chmod o=")]
+)
+def test_short_or_public_token_is_refused(tmp_path: Path, text: str, mode: int, advice: str) -> None:
+    with pytest.raises(MetricsTokenError, match=advice) as raised:
+        read_metrics_token(write(tmp_path / "token", text, mode))
+    assert "SECRET" not in str(raised.value)
+
+
+@pytest.mark.parametrize(("name", "reason"), [("missing", "No such file"), (".", "not a regular file")])
+def test_token_that_cannot_be_read_is_an_error(tmp_path: Path, name: str, reason: str) -> None:
+    with pytest.raises(MetricsTokenError, match=reason):
+        read_metrics_token(str(tmp_path / name))

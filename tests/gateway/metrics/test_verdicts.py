@@ -1,0 +1,131 @@
+"""The verdicts as metrics, and what depends on their names: the rules, the dashboard and the docs."""
+
+import json
+import os
+import re
+import shutil
+import subprocess
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Final
+
+import pytest
+from prometheus_client.parser import text_string_to_metric_families
+
+from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.report import Role
+from helios_gateway.metrics.counters import Gauges, Metrics
+from helios_gateway.metrics.prometheus import Exposition
+from helios_gateway.metrics.verdicts import DESCRIPTIONS
+from helios_gateway.readiness import Check, ClusterReadiness
+from tests.programs import skip_unless_ci
+
+ROOT: Final = Path(__file__).parents[3]
+SHIPPED: Final = ROOT / "packaging" / "prometheus"
+MEMBERS: Final = {
+    "a": MemberHealth("a", Role.LEADER, Reachability.REACHABLE),
+    "b": MemberHealth("b", Role.UNKNOWN, Reachability.UNREACHABLE),
+}
+HEALTH: Final = ClusterHealth(
+    Health.DEGRADED, writes=Writes.WORKING, has_leader=True, term=7, tolerance=0, members=MEMBERS
+)
+STOPPED: Final = Incident(subject="b", cause="stopped", since_ns=1, severity=Severity.WARNING)
+DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEALTH, (STOPPED, STOPPED))
+
+
+def exposition(readiness: ClusterReadiness, name: str = "orders") -> str:
+    gauges = Gauges({"a": 1}, 1, {}, is_ready=True, clusters={name: readiness})
+    return Exposition(Metrics(), lambda: gauges).text("")[0].decode()
+
+
+def samples(readiness: ClusterReadiness) -> list[Any]:
+    families: Any = text_string_to_metric_families(exposition(readiness))
+    return [sample for family in families for sample in family.samples if sample.name in DESCRIPTIONS]
+
+
+def values(readiness: ClusterReadiness) -> dict[str, float]:
+    return {
+        " ".join([one.name, *(value for label, value in sorted(one.labels.items()) if label != "cluster")]): one.value
+        for one in samples(readiness)
+    }
+
+
+def promtool(*arguments: str | Path, text: str = "") -> None:
+    program = shutil.which("promtool", path=os.environ.get("HELIOS_PROMETHEUS") or None)
+    if program is None:
+        skip_unless_ci("promtool is missing: run `make prometheus`, or set HELIOS_PROMETHEUS to its folder")
+    done = subprocess.run([program, *arguments], input=text, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def dashboard_queries() -> list[str]:
+    dashboard = json.loads((SHIPPED / "helios-dashboard.json").read_text("utf-8"))
+    return [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
+
+
+def test_verdicts_are_exported() -> None:
+    found = values(DEGRADED)
+    assert {name: value for name, value in found.items() if value} == {
+        **{f"helios_gateway_{check}": 1 for check in Check},
+        "helios_gateway_due_notifications webhook": 2,
+        "helios_cluster_health degraded": 1,
+        "helios_cluster_writes working": 1,
+        "helios_cluster_has_leader": 1,
+        "helios_cluster_term": 7,
+        "helios_cluster_open_incidents stopped warning": 2,
+        "helios_member_role a leader": 1,
+        "helios_member_reachability a reachable": 1,
+        "helios_member_reachability b unreachable": 1,
+    }
+    assert found["helios_cluster_failure_tolerance"] == found["helios_cluster_health healthy"] == 0
+    assert not [name for name in found if name.startswith("helios_member_role b")]
+
+
+@pytest.mark.parametrize(
+    "readiness",
+    [
+        replace(DEGRADED, health=ClusterHealth(), incidents=()),
+        replace(DEGRADED, checks={Check.OBSERVING: "No data."}),
+    ],
+    ids=["unknown", "old"],
+)
+def test_unknown_is_neither_zero_nor_the_last_value(readiness: ClusterReadiness) -> None:
+    found = values(readiness)
+    assert found["helios_gateway_observing"] == (not readiness.problems)
+    assert [name for name in found if not name.startswith("helios_gateway_")] == []
+
+
+def test_metrics_follow_the_conventions_of_prometheus() -> None:
+    promtool("check", "metrics", text=exposition(DEGRADED, 'a "name"\\ with\n{anything}'))
+
+
+def test_rules_pass_their_tests() -> None:
+    promtool("test", "rules", SHIPPED / "helios-rules.test.yml")
+
+
+def test_queries_of_the_dashboard_are_valid(tmp_path: Path) -> None:
+    rules = [{"record": f"query{number}", "expr": query} for number, query in enumerate(dashboard_queries())]
+    (tmp_path / "rules.yml").write_text(json.dumps({"groups": [{"name": "dashboard", "rules": rules}]}))
+    promtool("check", "rules", tmp_path / "rules.yml")
+
+
+def test_rules_and_dashboard_use_only_series_that_exist() -> None:
+    rules = re.findall(r"expr: (.*helios_.*)", (SHIPPED / "helios-rules.yml").read_text("utf-8"))
+    assert rules
+    exported = samples(DEGRADED)
+    for query in (*rules, *dashboard_queries()):
+        selectors = re.findall(r"(helios_\w+)(\{.*?\})?", query)
+        grouped = set(re.findall(r"\w+", " ".join(re.findall(r"by \((.*?)\)", query)))) - {"instance"}
+        assert selectors, query
+        for name, matchers in selectors:
+            labels = grouped | set(re.findall(r"(\w+)[=!]", matchers))
+            equal = set(re.findall(r'(\w+)="(.*?)"', matchers))
+            series = [one.labels for one in exported if one.name == name]
+            assert any(labels <= one.keys() and equal <= one.items() for one in series), query
+
+
+def test_all_verdicts_are_documented() -> None:
+    page = (ROOT / "docs" / "alerts.md").read_text("utf-8")
+    assert set(re.findall(r"`(helios_\w+)`", page)) == set(DESCRIPTIONS)
