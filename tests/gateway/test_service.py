@@ -252,6 +252,7 @@ def test_reload_applies_all_reloadable_keys() -> None:
         ("server", "allowed_hosts"),
         ("server", "drain_s"),
         ("access", "readonly_may_watch"),
+        ("access", "metrics_token_file"),
         ("tls", "certificate"),
         ("tls", "key"),
         ("log", "level"),

@@ -125,7 +125,7 @@ function choose() {
   dataAt = Date.now();
   document.title = "Helios";
   $("cluster").className = "";
-  for (const id of ["environment", "headline", "since", "detail", "members", "incidents"]) $(id).replaceChildren();
+  for (const id of ["environment", "headline", "since", "detail", "problems", "members", "incidents"]) $(id).replaceChildren();
   $("no-incidents").hidden = true;
   $("connection").textContent = "Connecting…";
   connect();
@@ -263,14 +263,15 @@ function show(data) {
 
 function showDurations(data) {
   overview = data;
-  const { health, detail, age, incidents } = overview;
+  const { health, detail, problems = "", age, incidents } = overview;
   if ($("detail").textContent !== detail) $("detail").textContent = detail;
+  if ($("problems").textContent !== problems) $("problems").textContent = problems;
   $("since").textContent = age && health === "healthy" ? `for ${age}` : age;
   $("incidents").querySelectorAll(".lasted").forEach((span, at) => (span.textContent = incidents[at].lasted));
 }
 
 function withoutDurations(data) {
-  return JSON.stringify(data, (key, value) => (["age", "lasted", "detail"].includes(key) ? undefined : value));
+  return JSON.stringify(data, (key, value) => (["age", "lasted", "detail", "problems"].includes(key) ? undefined : value));
 }
 
 setInterval(checkSilence, 1000);

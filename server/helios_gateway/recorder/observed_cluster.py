@@ -347,7 +347,12 @@ class ObservedCluster:
         if self._monitor is None:
             return None
         overview = self._overview.describe(self._monitor.state, self._monitor.now_ns())
-        return {**overview, "detail": f"{overview['detail']} {self.sharing_problem}".strip()}
+        # Why the cluster is not observed is usually in `detail` already.
+        lines = self.readiness().problems.values()
+        return {
+            **overview,
+            "problems": "\n".join(line for line in lines if not line.endswith(f": {overview['detail']}")),
+        }
 
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
         """Write what was recorded in that time to a new file. Return False if that is nothing. Raises OSError."""

@@ -77,6 +77,7 @@ def test_each_key_can_be_set_in_the_file_and_by_a_variable(file: Path) -> None:
         ("cluster", "nats"): "nats://10.0.0.1:4222",
         ("cluster", "seed"): 9,
         ("accounts", "file"): "/a/b.db",
+        ("access", "metrics_token_file"): "/a/token",
         ("tls", "certificate"): "/a/c.pem",
         ("tls", "key"): "/a/k.pem",
         ("log", "level"): "info",

@@ -107,6 +107,15 @@ async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Pag
     await page.until("!document.querySelector('#incidents .open') && !document.querySelector('#members .lost')")
 
 
+async def test_page_shows_what_the_gateway_does_not_do(
+    cluster: WatchedSimulation, page: Page, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    overview = cluster.overview
+    monkeypatch.setattr(cluster, "overview", lambda: {**overview(), "problems": "Not recording: Disk full."})
+    await log_in(page)
+    await page.until("document.getElementById('problems').innerText === 'Not recording: Disk full.'")
+
+
 async def test_durations_are_those_of_the_gateway(cluster: WatchedSimulation, page: Page) -> None:
     await log_in(page)
     await page.until("document.getElementById('headline').textContent === 'Healthy'")

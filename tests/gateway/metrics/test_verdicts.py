@@ -31,7 +31,7 @@ MEMBERS: Final = {
 HEALTH: Final = ClusterHealth(
     Health.DEGRADED, writes=Writes.WORKING, has_leader=True, term=7, tolerance=0, members=MEMBERS
 )
-STOPPED: Final = Incident(subject="b", cause="stopped", since_ns=1, severity=Severity.WARNING)
+STOPPED: Final = Incident(subject="b", cause="stopped", since_ns=1, phrases=("", ""), severity=Severity.WARNING)
 DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEALTH, (STOPPED, STOPPED))
 
 

@@ -1,8 +1,9 @@
 """Each way in which a gateway can go quiet or blind shows in `/readyz`."""
 
 import asyncio
+import os
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from pathlib import Path
 from typing import Any
 
@@ -19,17 +20,22 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.recorded import describe_run, journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
+from helios_gateway.config.schema import Config
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.readiness import Check
 from helios_gateway.recorder import observed_cluster
 from helios_gateway.recorder.checks import MAX_UNWRITTEN_NS, why_not_recording
 from helios_gateway.recorder.observed_cluster import ObservedCluster
+from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.core.monitor.test_notifications import Chat
 from tests.gateway.served import until
+from tests.gateway.test_service import Manager
 
 ADMIN = Credentials("admin", "admin123")
 NOWHERE = ClusterConfig("billing", (parse_address("http://127.0.0.1:1"),), ADMIN)
@@ -102,17 +108,6 @@ async def test_cluster_whose_members_are_all_down_is_observed(
         assert await get(gateway) == (200, "ready")
 
 
-async def test_not_ready_while_another_process_has_the_journal(orders: ClusterConfig, tmp_path: Path) -> None:
-    other = Recorder(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
-    await other.open()
-    async with serving(tmp_path, orders) as gateway:
-        try:
-            await only_problem(gateway, "orders: Not recording: Another process")
-        finally:
-            await other.close()
-        await until(gateway.health.is_ready)
-
-
 def test_disk_that_is_full_or_hangs_is_not_recording() -> None:
     status = RecordingStatus(is_recording=True, until_ns=NS)
     assert not why_not_recording(status, NS + MAX_UNWRITTEN_NS)
@@ -137,6 +132,32 @@ async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, 
     (tmp_path / "settings.toml").write_text(f"[alerts]\n{line}\n")
     async with serving(tmp_path, orders) as gateway:
         assert "SECRET" not in await only_problem(gateway, "Not delivering: settings.toml has a mistake in line 2")
+
+
+async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_journal(
+    orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setenv("no_proxy", "*")
+    other = Recorder(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
+    switch = Chat()
+    gateway = Gateway({"orders": ObservedCluster(orders, SettingsFile())}, GatewayOptions(DEMO_ACCOUNTS, port=0))
+    with closing(Manager(f"@helios-checks-{os.getpid()}")) as systemd:
+        notifier = SystemdNotifier({"NOTIFY_SOCKET": systemd.path})
+        service = GatewayService(gateway, Config(), read_config=Config, certificates=None, notifier=notifier)
+        await other.open()
+        async with switch.server, in_background(service.run(lambda: None), "service"):
+            SettingsFile().put(("alerts", "heartbeat"), switch.url)
+            try:
+                while not (await systemd.result())[0].startswith("STATUS=orders: Not recording: Another process"):
+                    pass
+                assert gateway.cluster.overview()["problems"].startswith("Not recording: Another process")
+                assert not switch.paths
+            finally:
+                await other.close()
+            while await systemd.result() != ["STATUS=serving"]:
+                pass
+            assert await switch.bodies.get() == {}
 
 
 async def test_monitor_that_keeps_failing_is_not_ready_between_its_failures(
