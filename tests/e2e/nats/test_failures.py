@@ -1,6 +1,7 @@
 """NATS fails, refuses a gateway, or has damaged data, while two gateways in this process watch a simulation."""
 
 import asyncio
+import signal
 import time
 import zlib
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -154,6 +155,23 @@ def monitor_of(cluster: ObservedCluster) -> Monitor:
     """Return the monitor of a gateway that has members."""
     assert cluster._monitor is not None
     return cluster._monitor
+
+
+async def test_both_alert_while_nats_hangs_and_each_alert_ends_after_they_have_joined(
+    pair: Pair, server: NatsServer
+) -> None:
+    before = pair.streams()
+    server.send(signal.SIGSTOP)
+    await pair.nodes.apply(Stop("node3"))
+    await until(lambda: len(pair.delivered) >= 2)
+    assert all("observes alone" in cluster.sharing_problem for cluster in pair.clusters)
+    server.send(signal.SIGCONT)
+    await pair.share(instead_of=before)
+    assert not any(cluster.sharing_problem for cluster in pair.clusters)
+    assert not any(one.until_ns for one in pair.delivered)
+    await pair.nodes.apply(Start("node3"))
+    await until(lambda: {one.id for one in pair.delivered} == {one.id for one in pair.delivered if one.until_ns})
+    await pair.check_journals()
 
 
 async def test_holder_that_is_refused_observes_alone_and_returns_as_a_follower(pair: Pair, server: NatsServer) -> None:

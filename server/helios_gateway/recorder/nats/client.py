@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.errors import Error as NatsError
+from nats.js.errors import APIError
 
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.redaction import Redactor
@@ -151,4 +152,6 @@ class NatsConnection:
 
 def error_text(error: Exception) -> str:
     """Return the text of an error, or its name if it has none, such as a timeout."""
+    if isinstance(error, APIError):
+        return error.description or "JetStream does not respond"
     return str(error) or type(error).__name__
