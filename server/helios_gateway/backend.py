@@ -24,6 +24,8 @@ from helios_gateway.readiness import ClusterReadiness
 JsonObject = dict[str, Any]
 NO_STATUS: Final = ServerError("Failed to retrieve cluster status")
 """The error that the documented API sends instead of the status of a stopped node."""
+LEADER: Final = "\tleader"
+"""The `node` in notices for clients that follow the main node. No member has this name: theirs are printable."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +72,7 @@ class NodeRemoved:
 
 @dataclass(frozen=True, slots=True)
 class StateInvalidated:
-    """A fault was injected, so the state of `nodes` may have changed suddenly.
+    """A fault was injected, or the main node changed, so the state of `nodes` may have changed suddenly.
 
     Nodes that the fault stopped or started are left out, because they have a notice of their own.
     """

@@ -29,6 +29,7 @@ from helios_gateway.backend import ClusterBackend, NodeRemoved, NodeStarted, Nod
 from helios_gateway.http.api_documents import ApiDocuments
 from helios_gateway.http.health import PROBE_PATHS, GatewayHealth, HealthRoutes
 from helios_gateway.http.page import PageRoutes
+from helios_gateway.http.recording_queue import RecordingQueue
 from helios_gateway.http.rest import AdminRoutes, FaultRoutes, LoginRoutes, RecordingRoute
 from helios_gateway.metrics.counters import Gauges, Metrics, RejectionReason
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
@@ -84,13 +85,13 @@ def create_app(
         client_max_size=client_limits.limits.body_bytes,
     )
     login_routes = LoginRoutes(auth, access, client_limits)
-    recording_lock = asyncio.Lock()
+    recording_queue = RecordingQueue()
 
     def add_routes(router: web.UrlDispatcher, hub: Hub) -> None:
         login_routes.add_to(router)
         if hub.cluster.admin is not None:
             AdminRoutes(hub.cluster, hub.cluster.admin, auth, access, node).add_to(router)
-        RecordingRoute(hub.cluster, auth, access, recording_lock).add_to(router)
+        RecordingRoute(hub.cluster, auth, access, recording_queue).add_to(router)
         SocketRoute(hub, auth, access, client_limits, node, is_deflating=is_deflating).add_to(router)
         ApiDocuments(is_simulated=hub.cluster.is_simulated).add_to(router)
 

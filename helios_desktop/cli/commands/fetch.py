@@ -1,7 +1,6 @@
 """`helios-desktop fetch`: saves what a gateway has recorded of a cluster, also while the cluster is down."""
 
 import asyncio
-import shutil
 import sys
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,21 +21,21 @@ from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.recordings.fetching import fetch_parts
+from helios_desktop.core.recordings.parts import PartFolder
 from helios_desktop.core.recordings.saving import Creator, concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, parse_span, resolve
 from helios_desktop.core.sources.failures import CallError, Failure, explain
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import write_error
-from helios_desktop.core.system.root import check_owner
 from helios_desktop.core.system.version import program_version
 
 _DAY_NS: Final = 86_400 * NS
-_RESUME_HINT: Final = "The same command continues where it ended."
+_RESUME_HINT: Final = " The same command continues where it ended."
 
 
 @dataclass(frozen=True)
@@ -95,7 +94,34 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
         since_ns, until_ns = find_range(options, at_ns)
     except InstantError as error:
         raise CommandError(ExitCode.USAGE, str(error)) from None
-    folder = path.with_name(f".{path.name}.parts")
+    try:
+        folder = PartFolder(path)
+    except OSError as error:
+        raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
+    try:
+        parts = await _fetch_until_signal(config, since_ns, until_ns, folder, path, err)
+        manifest = await run_job(
+            lambda progress, is_cancelled: concatenate(
+                parts, path, Creator(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
+            ),
+            "saving",
+            failures=SAVE_ERRORS,
+            err=err,
+        )
+    except BaseException:
+        if not folder.is_resumable:
+            folder.remove()
+        raise
+    folder.remove()
+    print_saved(path, manifest, err)
+    return ExitCode.SUCCESS
+
+
+async def _fetch_until_signal(
+    config: ClusterConfig, since_ns: int, until_ns: int, folder: PartFolder, path: Path, err: TextIO
+) -> list[Path]:
+    """Return one recording per hour with data. Raises `CommandError`."""
+    hint = _RESUME_HINT if folder.is_resumable else ""
     stopped: list[CommandResult] = []
     line = ProgressLine(err)
     fetching = asyncio.create_task(_fetch_all(config, since_ns, until_ns, folder, line), name="fetch")
@@ -110,29 +136,21 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     except asyncio.CancelledError:
         if not stopped:
             raise
-        raise CommandError(stopped[0].code, f"Interrupted. {_RESUME_HINT}") from None
+        raise CommandError(stopped[0].code, f"Interrupted.{hint}") from None
     except CallError as error:
-        raise _command_error(error.failure) from None
+        raise _command_error(error.failure, hint) from None
+    except RecordingError as error:
+        raise CommandError(ExitCode.FAILURE, f"The gateway sent an invalid recording. {error}") from None
     except OSError as error:
-        raise CommandError(ExitCode.FAILURE, f"{write_error(path, error)} {_RESUME_HINT}") from None
+        raise CommandError(ExitCode.FAILURE, f"{write_error(path, error)}{hint}") from None
     finally:
         line.clear()
     if not parts:
-        folder.rmdir()
+        folder.remove()
         since, until = (log_time_text(time_ns, None) for time_ns in (since_ns, until_ns))
         hint = "A gateway records only real clusters (--cluster), and only while it runs."
         raise CommandError(ExitCode.FAILURE, f"Nothing was recorded between {since} and {until}. {hint}")
-    manifest = await run_job(
-        lambda progress, is_cancelled: concatenate(
-            parts, path, Creator(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
-        ),
-        "saving",
-        failures=SAVE_ERRORS,
-        err=err,
-    )
-    shutil.rmtree(folder)
-    print_saved(path, manifest, err)
-    return ExitCode.SUCCESS
+    return parts
 
 
 def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
@@ -151,27 +169,24 @@ def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
 
 
 async def _fetch_all(
-    config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
+    config: ClusterConfig, since_ns: int, until_ns: int, folder: PartFolder, line: ProgressLine
 ) -> list[Path]:
-    """Return one recording per hour with data. Raises `CallError`, and OSError if they cannot be written."""
-    await asyncio.to_thread(folder.mkdir, exist_ok=True)
-    check_owner(folder)
+    """Return one recording per hour with data. Raises the errors of `PartFolder.fetch`."""
     open_download = SOURCES[config.address.source].open_download
     if open_download is None:
         raise CallError(Failure(Cause.NOT_FOUND))
     parts: list[Path] = []
     line.show("helios-desktop: connecting")
     async with open_download(config.endpoint(config.address)) as download:
-        async for part in fetch_parts(download, since_ns, until_ns, folder):
+        async for start_ns, part in folder.fetch(download, str(config.address), since_ns, until_ns):
             parts.append(part)
-            begin = log_time_text(int(part.stem.partition("-")[0]), None)
-            line.show(f"helios-desktop: fetched back to {begin}")
+            line.show(f"helios-desktop: fetched back to {log_time_text(start_ns, None)}")
     return parts
 
 
-def _command_error(failure: Failure) -> CommandError:
+def _command_error(failure: Failure, hint: str) -> CommandError:
     if failure.cause is Cause.NOT_FOUND:
         sentence = "This gateway does not record its cluster. Only helios-gateway with --cluster does."
         return CommandError(ExitCode.FAILURE, sentence)
     message = explain(failure.cause, failure.detail)
-    return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step} {_RESUME_HINT}")
+    return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step}{hint}")

@@ -221,6 +221,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     size_bytes:      the size of the database file, which cannot grow beyond `quota_bytes`
     used_bytes:      the part of it that has data. New data fills the rest first
     round_trips_ms:  by name, to the peers that responded, if it published a new value
+    snapshot_ms:     how long it took to save a snapshot, on average; None if it saved none
     """
 
     at_ns: int
@@ -241,6 +242,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     is_defragmenting: bool = False
     is_receiving_snapshot: bool = False
     round_trips_ms: tuple[tuple[str, float], ...] = ()
+    snapshot_ms: float | None = None
 
 
 class Certificate(Struct, frozen=True, gc=False):

@@ -7,7 +7,7 @@ connect.
 
 import asyncio
 import logging
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
 from pathlib import Path
@@ -25,6 +25,8 @@ from helios_desktop.core.sources.source import MAX_RECORDING_NS, Download
 from helios_desktop.core.system.threads import in_thread
 
 _ATTEMPTS: Final = 5
+_MAX_WAIT_S: Final = 600.0
+"""For how long a part is requested again if the gateway asks for that."""
 _log = logging.getLogger(__name__)
 
 
@@ -36,10 +38,12 @@ async def fetch_history(journal: Path, download: Download, inserted: Callable[[]
     with TemporaryDirectory(prefix="helios-") as folder:
         while (gap := await in_thread(partial(_newest_gap, journal))) is not None:
             newer = None
-            async for part in fetch_parts(download, gap.since_ns, gap.until_ns, Path(folder)):
-                newer = await in_thread(partial(insert, part, journal, gap.since_ns, newer))
-                part.unlink()
-                inserted()
+            for start_ns, end_ns in split_hours(gap.since_ns, gap.until_ns):
+                part = Path(folder, f"{start_ns}-{end_ns}{RECORDING_SUFFIX}")
+                if await download_part(download, start_ns, end_ns, part):
+                    newer = await in_thread(partial(insert, part, journal, gap.since_ns, newer))
+                    await in_thread(part.unlink)
+                    inserted()
             await in_thread(partial(_close_gap, journal, gap))
             inserted()
 
@@ -55,38 +59,31 @@ def _close_gap(journal: Path, gap: RecordingGap) -> None:
         connection.execute("DELETE FROM gap WHERE since_ns = ? AND reason = ?", (gap.since_ns, gap.reason))
 
 
-async def fetch_parts(download: Download, since_ns: int, until_ns: int, folder: Path) -> AsyncIterator[Path]:
-    """Yield one recording per hour with data in [since_ns, until_ns).
-
-    Raises `CallError`, and OSError if a part cannot be written.
-
-    The hours begin at full hours, and what is in `folder` already is not fetched again. So a later call with the same
-    folder continues an interrupted one.
-    """
+def split_hours(since_ns: int, until_ns: int) -> Iterator[tuple[int, int]]:
+    """Yield the start and the end of each part of [since_ns, until_ns), newest first. They begin at full hours."""
     end_ns = until_ns
     while end_ns > since_ns:
         start_ns = max(since_ns, (end_ns - 1) // MAX_RECORDING_NS * MAX_RECORDING_NS)
-        path = folder / f"{start_ns}-{end_ns}{RECORDING_SUFFIX}"
-        if path.exists() or await _download(download, start_ns, end_ns, path):
-            yield path
+        yield start_ns, end_ns
         end_ns = start_ns
 
 
-async def _download(download: Download, start_ns: int, end_ns: int, path: Path) -> bool:
-    unfinished = path.with_suffix(".part")
-    try:
-        for attempt in range(1, _ATTEMPTS + 1):
-            try:
-                has_data = await download(start_ns, end_ns, unfinished)
-                break
-            except CallError as error:
-                # The gateway creates one part at a time.
-                if attempt == _ATTEMPTS or error.failure.cause not in {Cause.SERVER_ERROR, Cause.UNREACHABLE}:
-                    raise
-                _log.info("a part of the recording is fetched again: %s", error)
-                await asyncio.sleep(max(1.0, error.failure.retry_after_s))
-        if has_data:
-            unfinished.replace(path)
-        return has_data
-    finally:
-        unfinished.unlink(missing_ok=True)
+async def download_part(download: Download, start_ns: int, end_ns: int, path: Path) -> bool:
+    """Write one part to a new file, with retries. Return False if it has no data.
+
+    Raises `CallError`, and OSError if the file cannot be written. The caller deletes what was written of it.
+    """
+    loop = asyncio.get_running_loop()
+    deadline_s, failures = loop.time() + _MAX_WAIT_S, 0
+    while True:
+        try:
+            return await download(start_ns, end_ns, path)
+        except CallError as error:
+            wait_s = error.failure.retry_after_s
+            if not wait_s:
+                failures += 1
+            is_temporary = error.failure.cause in {Cause.SERVER_ERROR, Cause.UNREACHABLE}
+            if not is_temporary or failures == _ATTEMPTS or loop.time() + wait_s > deadline_s:
+                raise
+            _log.info("a part of the recording is fetched again: %s", error)
+            await asyncio.sleep(wait_s or 1.0)

@@ -10,15 +10,13 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.incident_story import IncidentStory, incident_story
-from helios_desktop.core.journal.errors import FAILURES
-from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import opened_recording
+from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.graphs.graph import IncidentFocus
@@ -125,13 +123,15 @@ class IncidentController:
             self._replays.visit(*story.range_ns)
 
     async def _find_end(self, path: Path, incident: Incident) -> None:
-        rows = await in_thread(partial(_read_rows, path, _since(incident)))
+        rows = await in_thread(partial(read_incident_rows, path, _since(incident), _MAX_EVENTS))
         self._finding = None
         ends = ((row.incident, row.last_ns) for row in rows if row.incident.key == incident.key)
         self._show_past(*next(ends, (incident, None)))
 
     async def _find_worst(self, path: Path) -> None:
-        rows = await in_thread(partial(_read_rows, path, EventFilter(types=INCIDENT_TYPES), is_latest=True))
+        rows = await in_thread(
+            partial(read_incident_rows, path, EventFilter(types=INCIDENT_TYPES), _MAX_EVENTS, is_latest=True)
+        )
         self._finding = None
         if rows:
             worst = max(rows, key=lambda row: (row.severity, row.at_ns))
@@ -205,19 +205,3 @@ class IncidentController:
 
 def _since(incident: Incident) -> EventFilter:
     return EventFilter(types=INCIDENT_TYPES, since_ns=incident.since_ns)
-
-
-def _read_rows(path: Path, wanted: EventFilter, *, is_latest: bool = False) -> list[IncidentRow]:
-    """Return the incidents of the first or the latest recorded events that pass a filter."""
-    try:
-        with JournalReader(path) as reader:
-            search = Search(reader, wanted)
-            found = search.older(2**63 - 1, _MAX_EVENTS) if is_latest else search.newer(0, _MAX_EVENTS)
-            numbers = found.numbers.tolist()
-            events = [event for number in numbers if (event := reader.event(number)) is not None]
-            # A run that was killed has no end of its own, but each one has a last observation.
-            lasts = (reader.observations(run.first_seq - 2, run.first_seq - 1) for run in reader.runs()[1:])
-            ends_ns = [*(one.received_ns for last in lasts for _seq, one in last), reader.extent().last_ns]
-    except FAILURES:
-        return []  # the replay says why the file cannot be read
-    return incident_rows(events, [end_ns for end_ns in ends_ns if end_ns is not None])

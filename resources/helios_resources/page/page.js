@@ -24,6 +24,8 @@ let epoch = 0;
 // When the last overview arrived, and when the socket last made progress. `Date` advances while the machine sleeps.
 let dataAt = 0;
 let aliveAt = 0;
+// Whether the advice is expanded, for each incident that the user has clicked on.
+const expanded = new Map();
 
 // Throws an error with `status` if the gateway refuses the request, and one without if it does not respond.
 async function request(path, options) {
@@ -122,6 +124,7 @@ function choose() {
   (options.find((option) => option.textContent === wanted) ?? options[0]).selected = true;
   // What is known about the previous cluster must not stay under the name of this one.
   overview = null;
+  expanded.clear();
   dataAt = Date.now();
   document.title = "Helios";
   $("cluster").className = "";
@@ -159,12 +162,15 @@ function connect() {
     if (event.target !== socket) return;
     const { type, data } = JSON.parse(event.data);
     if (type !== "overview" || !data) return;
+    // The advice is left out if it has not changed.
+    const { advice = overview?.advice ?? [], ...rest } = data;
+    const whole = { ...rest, advice };
     failures = 0;
     dataAt = aliveAt = Date.now();
     $("connection").textContent = "Live";
     // Showing the same again would remove the user's selection of text.
-    if (withoutDurations(data) === withoutDurations(overview)) showDurations(data);
-    else show(data);
+    if (withoutDurations(whole) === withoutDurations(overview)) showDurations(whole);
+    else show(whole);
   };
   socket.onclose = (event) => event.target === socket && onLost();
 }
@@ -189,6 +195,7 @@ function onLost() {
     age: "",
     members: (overview?.members ?? []).map(({ id }) => ({ id, role: "unknown", term: null })),
     incidents: overview?.incidents ?? [],
+    advice: overview?.advice ?? [],
   });
   $("no-incidents").hidden = true;
   retry = setTimeout(reconnect, Math.min(30_000, 1000 * 2 ** failures) * (0.5 + Math.random() / 2));
@@ -240,24 +247,40 @@ function member({ id, role, reachability, label: problem, term, lag }) {
   return item;
 }
 
-function incident({ since, until, text }) {
-  const item = element("li", "", until ? "" : "open");
+function step({ what, why, command }) {
+  const item = element("div", "", "step");
+  item.append(element("span", what), " ", element("span", why, "why"));
+  if (command) item.append(element("code", command));
+  return item;
+}
+
+function incident({ subject, since, is_open: isOpen, text }, steps = []) {
+  const item = element("li", "", isOpen ? "open" : "");
   const time = element("time", new Date(since).toLocaleString([], TIME));
   time.dateTime = since;
   item.append(time, element("p", text), element("span", "", "lasted"));
+  if (steps.length) {
+    const key = `${since} ${subject}`;
+    const advice = element("details", "");
+    const summary = element("summary", "What to do");
+    advice.open = expanded.get(key) ?? isOpen;
+    summary.addEventListener("click", () => expanded.set(key, !advice.open));
+    advice.append(summary, ...steps.map(step));
+    item.append(advice);
+  }
   return item;
 }
 
 function show(data) {
   overview = data;
-  const { cluster, environment, health, headline, members, incidents } = overview;
+  const { cluster, environment, health, headline, members, incidents, advice } = overview;
   document.title = `${headline} – ${cluster}`;
   $("cluster").className = health;
   $("environment").textContent = environment;
   $("headline").textContent = headline;
   $("members").replaceChildren(...members.map(member));
-  $("incidents").replaceChildren(...incidents.map(incident));
-  $("no-incidents").hidden = incidents.length > 0;
+  $("incidents").replaceChildren(...incidents.map((one, at) => incident(one, advice[at])));
+  $("no-incidents").hidden = incidents.length > 0 || overview.is_reading;
   showDurations(data);
 }
 

@@ -10,6 +10,7 @@ from helios_desktop.core.sources.helios.codec import (
     LatencyMessage,
     PeerChangeMessage,
     SnapshotMessage,
+    StateChangeMessage,
     StatusMessage,
     StatusUpdateMessage,
     UptimeMessage,
@@ -57,12 +58,17 @@ _ALWAYS_SENT: Final[Mapping[str, Schema]] = {
     StatusMessage.__name__: _STATUS,
     StatusUpdateMessage.__name__: _STATUS,
     PeerChangeMessage.__name__: {"required": ["event_type", "peer_id", "peer_address"]},
-    LatencyMessage.__name__: {"required": ["aggregated", "peers"]},
-    UptimeMessage.__name__: {"required": ["current_uptime", "total_sessions", "total_uptime"]},
-    SnapshotMessage.__name__: {
-        "required": ["index", "term", "size_bytes", "duration_ms"],
-        "properties": {"index": {"type": "integer"}},
+    StateChangeMessage.__name__: {
+        "properties": {
+            "node_id": {
+                "type": "string",
+                "description": "Only for clients that follow the leader: the node that became leader, or no longer is.",
+            }
+        }
     },
+    LatencyMessage.__name__: {"anyOf": [{"required": ["aggregated"]}, {"required": ["peers"]}]},
+    UptimeMessage.__name__: {"required": ["current_uptime"]},
+    SnapshotMessage.__name__: {"required": ["index"], "properties": {"index": {"type": "integer"}}},
     ErrorMessage.__name__: {"required": ["error"]},
 }
 """What this gateway always sends in a body. The types of the protocol are more lenient, because they also read the
@@ -72,12 +78,16 @@ messages of the Go gateway.
 _REQUESTS: Final[Mapping[str, Schema]] = {
     "ping": {"description": "Request a pong. It is sent whatever the subscription."},
     "subscribe": {
-        "description": "Replace the subscription. Topics that are left out are turned off.",
+        "description": (
+            "Replace the subscription. Topics that are left out are turned off. "
+            "With an unknown topic, the client gets an error, and nothing changes."
+        ),
         "required": ["data"],
         "properties": {
             "data": {
                 "type": "object",
                 "properties": {topic.value: {"type": "boolean", "default": False} for topic in Topic},
+                "additionalProperties": False,
             }
         },
     },
@@ -89,8 +99,9 @@ Each message is a JSON object in a text frame. The first one is the node's statu
 come before it. By default, a client gets all topics. `seq` numbers the messages of one run of the gateway, which `boot`
 identifies. `prev` is the `seq` of the previous message to this client, 0 for the first: if it is a different one,
 messages were dropped. `simulated` is true if the cluster is a simulation. `inferred` is true if the gateway inferred
-the message from what the nodes of a real cluster report. Clients must answer native pings (RFC 6455), as every
-WebSocket library does."""
+the message from what the nodes of a real cluster report; fields that are unknown are left out. In front of a real
+cluster, a client without `node` follows the leader, and gets the status of another node while there is none. Clients
+must answer native pings (RFC 6455), as every WebSocket library does."""
 
 
 def asyncapi_document(version: str) -> dict[str, Any]:
@@ -151,7 +162,7 @@ def _channel(kinds: list[str]) -> dict[str, Any]:
                         "token": {"type": "string", "description": "The access token, without `Bearer `."},
                         "node": {
                             "type": "string",
-                            "description": "The node to watch; by default the node of this port.",
+                            "description": "The node to watch; by default that of this port, or the leader.",
                         },
                         "since": {
                             "type": "string",

@@ -316,7 +316,7 @@ OPERATIONS: Final = (
             204: "Nothing was recorded in this time",
             400: "The time range is missing or invalid",
             500: "The recording cannot be read",
-            503: "Another part is being created",
+            503: "The queue of requests is full, or too slow: repeat the request after Retry-After",
         },
     ),
     _get("/admin/cluster/status", "The node's view of the cluster", NodeStatus),

@@ -4,10 +4,10 @@ import asyncio
 import logging
 import os
 import re
-import tempfile
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any, Final, TypeVar
 
 import msgspec
@@ -30,6 +30,7 @@ from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, authorize, require_admin
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.backend import AdminReads, ClusterBackend
+from helios_gateway.http.recording_queue import QueueFullError, RecordingQueue
 from helios_gateway.simulation.engine.faults import Fault, FaultError
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
@@ -49,6 +50,10 @@ _UNKNOWN_FIELD: Final = re.compile(r"contains unknown field `([^`]+)`")
 _Read = Callable[[web.Request, str], Any]
 _TIME: Final = re.compile(r"[0-9]{1,19}", re.ASCII)
 _CHUNK_BYTES: Final = 64 * 1024
+_CREATE_S: Final = 120.0
+_SEND_S: Final = 600.0
+_STALLED_S: Final = 30.0
+"""The time limits for creating a part of a recording, for sending it, and for sending one chunk of it."""
 _MAX_EVENTS: Final = 1000
 _MAX_SNAPSHOTS: Final = 100
 
@@ -209,50 +214,55 @@ def _field_and_reason(text: str) -> tuple[str, str]:
 class RecordingRoute:
     """The route for parts of the recording of a real cluster, for everyone who can watch it.
 
-    Creating a part is CPU-intensive, so all routes of a port share `lock`, and create one part at a time.
+    All routes of a port share `queue`.
     """
 
-    def __init__(self, cluster: ClusterBackend, auth: AuthService, access: AccessPolicy, lock: asyncio.Lock) -> None:
+    def __init__(self, cluster: ClusterBackend, auth: AuthService, access: AccessPolicy, queue: RecordingQueue) -> None:
         self._cluster = cluster
         self._auth = auth
         self._access = access
-        self._lock = lock
+        self._queue = queue
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Register the route."""
         router.add_route("*", RECORDING_PATH, self._send)
 
     async def _send(self, request: web.Request) -> web.StreamResponse:
-        authorize(request, self._auth, self._access.can_watch)
+        claims = authorize(request, self._auth, self._access.can_watch)
         http_protocol.require_method(request, "GET")
         times = [request.query.get(name, "") for name in ("since", "until")]
         since_ns, until_ns = (int(text) if _TIME.fullmatch(text) else 0 for text in times)
         if not 0 < until_ns - since_ns <= MAX_RECORDING_NS:
             return http_protocol.text(400, "since and until must be nanoseconds since the epoch, at most an hour apart")
-        if self._lock.locked():
-            return http_protocol.retry_later(503, "Another part of a recording is being created", 1.0)
-        with tempfile.TemporaryDirectory(prefix="helios-gateway-") as folder:
-            target = Path(folder) / "part.helios"
-            async with self._lock:
-                try:
-                    has_data = await self._cluster.write_recording(target, since_ns, until_ns)
-                except OSError as error:
-                    _log.error("a part of the recording cannot be sent: %s", error)
-                    return http_protocol.text(500, "The recording cannot be read")
-            if not has_data:
-                return web.Response(status=204)
-            return await _send_file(request, target)
+        with ExitStack() as stack:
+            try:
+                stack.enter_context(self._queue.admitted(claims.username, claims.sid))
+                async with self._queue.turn(claims.username, claims.sid, self._cluster), asyncio.timeout(_CREATE_S):
+                    target = Path(stack.enter_context(TemporaryDirectory(prefix="helios-gateway-")), "part.helios")
+                    is_awaited = request.transport is not None
+                    has_data = is_awaited and await self._cluster.write_recording(target, since_ns, until_ns)
+            except QueueFullError as error:
+                return http_protocol.retry_later(503, str(error), 2.0)
+            except OSError as error:
+                _log.error("a part of the recording cannot be sent: %s", str(error) or "reading it timed out")
+                return http_protocol.text(500, "The recording cannot be read")
+            return await _send_file(request, target) if has_data else web.Response(status=204)
 
 
 async def _send_file(request: web.Request, path: Path) -> web.StreamResponse:
-    """Send the whole file, which can be deleted afterwards. The client may disconnect meanwhile."""
+    """Send the whole file, which can be deleted afterwards. A client that does not read it is disconnected."""
     response = web.StreamResponse(headers={hdrs.CONTENT_TYPE: "application/vnd.sqlite3"})
     with path.open("rb") as file, suppress(ConnectionError):
         response.content_length = os.fstat(file.fileno()).st_size
         await response.prepare(request)
-        while chunk := file.read(_CHUNK_BYTES):
-            await response.write(chunk)
-        await response.write_eof()
+        try:
+            async with asyncio.timeout(_SEND_S):
+                while chunk := file.read(_CHUNK_BYTES):
+                    await asyncio.wait_for(response.write(chunk), _STALLED_S)
+                await asyncio.wait_for(response.write_eof(), _STALLED_S)
+        except TimeoutError:
+            if request.transport is not None:
+                request.transport.abort()
     return response
 
 

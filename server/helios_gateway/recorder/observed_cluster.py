@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.series import split_samples
-from helios_desktop.core.cluster.state import ObserverState, is_state_old, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, is_state_old, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
@@ -52,6 +52,7 @@ from helios_desktop.core.system.tasks import FIRST_PAUSE_S, MAX_PAUSE_S, Tasks, 
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 from helios_gateway.backend import (
+    LEADER,
     ClusterBackend,
     NodeEvent,
     NodeRemoved,
@@ -60,10 +61,12 @@ from helios_gateway.backend import (
     Notice,
     Observed,
     SharingNotice,
+    StateInvalidated,
 )
 from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.readiness import Check, ClusterReadiness
 from helios_gateway.recorder.checks import STARTING, why_not_delivering, why_not_observing, why_not_recording
+from helios_gateway.recorder.documented_messages import leader_change, measured_latency, measured_snapshot
 from helios_gateway.recorder.nats.access import NatsAccess, find_access
 from helios_gateway.recorder.overview import Overview, WatchedSimulation
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -153,7 +156,7 @@ class ObservedCluster:
     """Implements `ClusterBackend` for a real cluster, which is watched and recorded while `run` runs.
 
     Clients of the documented API get the status of each node as it reports it itself, and the events that the monitor
-    received or inferred.
+    received or inferred. Those of `LEADER` get the data of the main node, and the changes of the leader.
     """
 
     is_simulated = False
@@ -173,6 +176,8 @@ class ObservedCluster:
         self._unsent: list[Observation] = []
         self._members: tuple[str, ...] = ()
         self._running: frozenset[str] = frozenset()
+        self._state = ClusterState()
+        """The state from which `_members` and `_running` follow."""
         self._last_tick_s = math.inf
         self._has_failed = False
         self._unstable_until_s = -math.inf
@@ -232,6 +237,7 @@ class ObservedCluster:
                 )
             finally:
                 await idle_tasks.close()
+                await self._overview.close()
 
     def use_alert_settings(self, settings: AlertSettings) -> None:
         """Send alerts according to these settings from now on. They are from a file without mistakes."""
@@ -253,11 +259,10 @@ class ObservedCluster:
 
     def main_node(self) -> str:
         """Return the leader if it reports a status; otherwise another node that does."""
-        leader = None if self._monitor is None else self._monitor.state.health.leader
-        running = (node for node in self._members if self.is_running(node))
+        leader = self._state.health.leader
         if leader is not None and leader in self._running:
             return leader
-        return next(running, next(iter(self._members), ""))
+        return min(self._running or self._members, default="")
 
     def is_running(self, node: str) -> bool:
         """Return whether the node reports a status at present."""
@@ -272,6 +277,8 @@ class ObservedCluster:
 
     def status(self, node: str) -> Status | ServerError:
         """Return the last status of the node, or an error that says why there is none."""
+        if not node:
+            return ServerError("no member has reported a status yet")
         observer = self._observer(node)
         report = None if observer is None else observer.report
         if report is None or report.status is None:
@@ -291,8 +298,10 @@ class ObservedCluster:
         )
 
     def latency(self, node: str) -> Latency | None:
-        """Return the latency that the node reported last."""
+        """Return the latency that the node reported last, or else what was measured at it."""
         observer = self._observer(node)
+        if observer is not None and not observer.capabilities.reports_latency:
+            return measured_latency(observer.report, self._state.now_ns)
         latency = None if observer is None else observer.report.latency
         return latency.value if latency is not None and (latency.value.aggregated or latency.value.peers) else None
 
@@ -383,10 +392,13 @@ class ObservedCluster:
         self._monitor = monitor
         monitor.listen(self._on_observation)
         monitor.listen_to_jumps(self._on_jump)
+        self._overview.unread = monitor.history
         # Clients can connect before there is a monitor, and stay connected if it is replaced.
         self._notify(Observed(self.checkpoint(), is_checkpoint=True))
 
     def _on_jump(self) -> None:
+        # Older history may have been fetched.
+        self._overview.unread = None if self._monitor is None else self._monitor.history
         self._update_members()
         self._notify(Observed(self.checkpoint(), is_checkpoint=True))
 
@@ -403,6 +415,8 @@ class ObservedCluster:
             self._last_tick_s = loop.time()
         self._update_members()
         self._overview.add(events)
+        if (snapshot := measured_snapshot(self._state, observation)) is not None:
+            self._notify_node(NodeEvent(*snapshot))
         for event in events:
             if event.completes is None:
                 self._publish(event)
@@ -415,7 +429,8 @@ class ObservedCluster:
     def _update_members(self) -> None:
         if self._monitor is None:
             return
-        state = self._monitor.state
+        state, old_state, old_main = self._monitor.state, self._state, self.main_node()
+        self._state = state
         before, self._members = self._members, tuple(state.nodes)
         was_running = self._running
         self._running = frozenset(
@@ -434,17 +449,30 @@ class ObservedCluster:
         for node in sorted(was_running - self._running):
             if node in state.nodes:
                 self._notify(NodeStopped(node))
+        if (change := leader_change(old_state, was_running, state, self._running)) is not None:
+            self._notify(NodeEvent(LEADER, change))
+        main = self.main_node()
+        if change is not None or (main, main in self._running) != (old_main, old_main in was_running):
+            self._notify(StateInvalidated((LEADER,)))
 
     def _publish(self, event: Event) -> None:
         match event.body:
-            case StateChange() | Snapshot():
+            case StateChange():
                 self._notify(NodeEvent(event.node, event.body))
+            case Snapshot():
+                self._notify_node(NodeEvent(event.node, event.body))
             case CustomMetrics(metrics):
-                self._notify(NodeEvent(event.node, dict(metrics)))
+                self._notify_node(NodeEvent(event.node, dict(metrics)))
             case PeerChange() as change:
                 # Each node reports it to its own clients.
-                for node in sorted(self._running - {change.peer_id}):
+                for node in (*sorted(self._running - {change.peer_id}), LEADER):
                     self._notify(NodeEvent(node, replace(change, peer_address=change.peer_address or "")))
+
+    def _notify_node(self, event: NodeEvent) -> None:
+        """Send an event to the clients of its node, and to those of `LEADER` if it is the main node."""
+        self._notify(event)
+        if event.node == self.main_node():
+            self._notify(NodeEvent(LEADER, event.body))
 
     def _notify(self, notice: Notice) -> None:
         for listener in self._listeners:

@@ -1,48 +1,79 @@
 """What the web page of `helios-gateway` shows about a cluster: the headline, the members and the incidents."""
 
 import time
-from collections import deque
 from collections.abc import Iterable
+from datetime import UTC
+from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster import advice
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.incidents import open_incident_events
 from helios_desktop.core.cluster.replication import HIGH_LAG
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import incident_rows
-from helios_desktop.core.model.observation import (
-    Observation,
-    tick,
-)
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.formatting import age_text, time_text
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
+from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
+from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
 from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
-_MAX_EVENTS: Final = 200
-"""How many events about incidents are kept."""
+_MAX_EVENTS: Final = 1_000
+"""How many events about incidents are read from the recording."""
 MAX_INCIDENTS: Final = 50
 _MAX_IDLE_NS: Final = 5 * NS
 
 
+_Key = tuple[str, int]
+_Steps = list[dict[str, str]]
+
+
 class Overview:
-    """Collects the incidents of one cluster, and describes it for the page."""
+    """Describes one cluster for the page. Its incidents are the latest of the recording, which `add` keeps up to date.
+
+    unread: a journal with incidents that may be missing. It is read only when a page is open
+    """
 
     def __init__(self, name: str, environment: str) -> None:
+        self.unread: Path | None = None
         self._name = name
         self._environment = environment
-        self._events: deque[Event] = deque(maxlen=_MAX_EVENTS)
+        self._rows: dict[_Key, IncidentRow] = {}
+        self._tasks = Tasks()
+        self._is_reading = False
+        self._past_steps: dict[_Key, _Steps] = {}
+        self._past_steps_basis: object = None
 
     def add(self, events: Iterable[Event]) -> None:
-        """Keep the events that are about incidents."""
-        self._events.extend(event for event in events if isinstance(event.body, Incident))
+        """Apply the events that are about incidents, as they are recorded."""
+        if rows := incident_rows(events, ()):
+            self._merge(rows)
+
+    async def close(self) -> None:
+        """Stop reading the journal."""
+        await self._tasks.close()
 
     def describe(self, state: ClusterState, now_ns: int) -> dict[str, Any]:
-        """Return the page's data as a JSON object. Members that are lost, and the latest incidents, come first."""
+        """Return the page's data as a JSON object. Lost members come first, and open incidents before the latest.
+
+        `advice` has the steps for each of `incidents`. While `is_reading`, older incidents can be missing.
+        """
+        if self.unread is not None and not self._is_reading:
+            self._tasks.start(self._read(self.unread), "reading incidents")
+            self.unread, self._is_reading = None, True
         health = assess(state, now_ns)
         members = sorted(health.members.values(), key=lambda one: (not one.is_lost, one.id))
-        rows = incident_rows(self._events, [now_ns])
+        lasting = {row.incident.key: row for row in incident_rows(open_incident_events(state), [now_ns])}
+        current = _latest_first(lasting.values())[:MAX_INCIDENTS]
+        past = [row for key, row in self._rows.items() if key not in lasting][: MAX_INCIDENTS - len(current)]
         since_ns = health.since_ns
         return {
             "cluster": self._name,
@@ -64,17 +95,67 @@ class Overview:
                 }
                 for member in members
             ],
-            "incidents": [
-                {
-                    "since": timestamp_or_none(row.incident.since_ns),
-                    "until": timestamp_or_none(row.incident.until_ns),
-                    "lasted": age_text((row.incident.until_ns or now_ns) - row.incident.since_ns),
-                    "severity": row.severity.name.lower(),
-                    "text": row.incident.sentence,
-                }
-                for row in sorted(rows, key=lambda row: -row.incident.since_ns)[:MAX_INCIDENTS]
-            ],
+            "incidents": [_describe_incident(row, is_open=row.incident.key in lasting) for row in current + past],
+            "advice": [*(_steps(row, state, is_open=True) for row in current), *self._advise(past, state)],
+            "is_reading": self._is_reading,
         }
+
+    async def _read(self, journal: Path) -> None:
+        wanted = EventFilter(types=INCIDENT_TYPES)
+        try:
+            rows = await in_thread(partial(read_incident_rows, journal, wanted, _MAX_EVENTS, is_latest=True))
+            # The latest events may not be written yet.
+            known = {key: row.event.at_ns for key, row in self._rows.items()}
+            self._merge(row for row in rows if row.event.at_ns > known.get(row.incident.key, -1))
+        finally:
+            self._is_reading = False
+
+    def _merge(self, rows: Iterable[IncidentRow]) -> None:
+        merged = self._rows | {row.incident.key: row for row in rows}
+        self._rows = {row.incident.key: row for row in _latest_first(merged.values())[:MAX_INCIDENTS]}
+        self._past_steps = {}
+
+    def _advise(self, past: list[IncidentRow], state: ClusterState) -> list[_Steps]:
+        """Return the steps for past incidents. They are computed again if the members or their programs change."""
+        basis = state.members, [one.capabilities.programs for one in state.observers.values()]
+        if basis != self._past_steps_basis:
+            self._past_steps, self._past_steps_basis = {}, basis
+        for row in past:
+            if row.incident.key not in self._past_steps:
+                self._past_steps[row.incident.key] = _steps(row, state, is_open=False)
+        return [self._past_steps[row.incident.key] for row in past]
+
+
+def _latest_first(rows: Iterable[IncidentRow]) -> list[IncidentRow]:
+    return sorted(rows, key=lambda row: -row.incident.since_ns)
+
+
+def _describe_incident(row: IncidentRow, *, is_open: bool) -> dict[str, Any]:
+    incident = row.incident
+    return {
+        "subject": incident.subject,
+        "since": timestamp_or_none(incident.since_ns),
+        "until": timestamp_or_none(incident.until_ns),
+        "is_open": is_open,
+        "lasted": age_text(row.duration_ns) if is_open or incident.over_ns else "end unknown",
+        "severity": row.severity.name.lower(),
+        "text": incident.sentence if is_open or incident.over_ns else _in_the_past(row),
+    }
+
+
+def _in_the_past(row: IncidentRow) -> str:
+    """Return the sentence of an incident whose end was not recorded. It does not last any more."""
+    return replace(row.incident, back_ns=row.last_ns).sentence
+
+
+def _steps(row: IncidentRow, state: ClusterState, *, is_open: bool) -> _Steps:
+    incident = row.incident
+    over_ns = incident.over_ns or (None if is_open else row.last_ns)
+    steps = [
+        *(advice.quorum_steps(state) if over_ns is None and incident.outage else ()),
+        *advice.steps(incident, state, lambda at_ns: time_text(at_ns, UTC, with_zone=True), over_ns),
+    ]
+    return [step._asdict() for step in steps]
 
 
 class WatchedSimulation(SimulatedCluster):

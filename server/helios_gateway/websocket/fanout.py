@@ -87,8 +87,7 @@ class ReplayBuffer:
 class Client:
     """The WebSocket of a client that watches `node`.
 
-    port_node:   the node of the port that the client connected to; if one port serves all nodes of a real cluster,
-                 the node that the client asked for, or ""
+    port_node:   the node of the port that the client connected to; "" if it serves all nodes of a real cluster
     sid:         its login session
     pinged_at, ponged_at: by the clock of the event loop, in seconds
     is_deflated: long messages are sent compressed

@@ -5,7 +5,7 @@ import logging
 import math
 from collections.abc import Callable, Collection
 from functools import partial
-from typing import Final
+from typing import Any, Final
 
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.topics import Topic
@@ -13,6 +13,7 @@ from helios_desktop.core.system.tasks import keep_running
 from helios_gateway.accounts.auth import AuthService, SessionState
 from helios_gateway.admission.limits import Limits
 from helios_gateway.backend import (
+    LEADER,
     ClusterBackend,
     NodeEvent,
     NodeRemoved,
@@ -40,8 +41,8 @@ from helios_gateway.websocket.frames import (
 
 WHOLE_CLUSTER: Final = ""
 """The `node` of clients that get observations of the whole cluster."""
-OVERVIEW: Final = "/overview"
-"""The `node` of the web page. No node can have this name, because it could not be in a URL."""
+OVERVIEW: Final = "\toverview"
+"""The `node` of the web page. Like `LEADER`, it cannot be the name of a member."""
 _OVERVIEW_PERIOD_S: Final = 1.0
 _CATCH_UP_S: Final = 5.0
 """How long a client that comes from another gateway waits for this one to catch up."""
@@ -68,6 +69,8 @@ class Hub:
         self._is_shared = False
         """Whether other gateways send the same messages. If so, the time of the stream triggers the periodic ones."""
         self._applied = asyncio.Event()
+        self._advice: Any = None
+        """The advice that all open pages have."""
         cluster.listen(self.publish)
         auth.listen(self.end_sessions)
 
@@ -143,15 +146,16 @@ class Hub:
         waiting = client.transport.get_write_buffer_size()
         _log.warning(
             "a client of %s is too slow: %d bytes are unsent, %d messages were dropped; its socket is closed",
-            client.node,
+            client.node.strip(),
             waiting,
             dropped,
         )
         self.end(client, TOO_SLOW, "too slow")
 
     def client_count(self, node: str) -> int:
-        """Return the number of clients that watch this node."""
-        return len(self._channels.get(node, ()))
+        """Return the number of clients that watch this node, also because it is the main node."""
+        following = self._channels.get(LEADER, ()) if node == self.cluster.main_node() else ()
+        return len(self._channels.get(node, ())) + len(following)
 
     def end_all_on_port(self, port_node: str, reason: str) -> None:
         """Close all sockets on the port of this node, whichever node they watch."""
@@ -174,8 +178,6 @@ class Hub:
                 self._channel(node).publish(notice.message_type, body)
             case NodeStopped(node) | NodeStarted(node):
                 self._publish_status(node, "status_update")
-                if isinstance(notice, NodeStopped) and self.cluster.main_node() != node:
-                    self._disconnect_default_clients(node)
             case NodeRemoved(node):
                 for client in self._channel(node):
                     self.end(client, NODE_REMOVED, f"{node} was removed from the cluster")
@@ -239,7 +241,7 @@ class Hub:
             if message.since_ns // period_ns != message.until_ns // period_ns:
                 publish()
         self._envelopes.end_shared()
-        for node in self.cluster.members():
+        for node in (*self.cluster.members(), LEADER):
             self._channel(node)  # creates its replay buffer
         self._applied.set()
 
@@ -268,20 +270,20 @@ class Hub:
             channel.send(client, "checkpoint", self.cluster.checkpoint())
             return
         if client.node == OVERVIEW:
+            self._advice = None
             channel.send(client, "overview", self.cluster.overview())
             return
-        status = self.cluster.status(client.node)
+        status = self.cluster.status(self._member(client.node))
         channel.send(client, "error" if isinstance(status, ServerError) else message_type, status)
 
     def _publish_status(self, node: str, message_type: str) -> None:
-        status = self.cluster.status(node)
+        status = self.cluster.status(self._member(node))
         self._channel(node).publish("error" if isinstance(status, ServerError) else message_type, status)
 
     def _publish_statuses(self) -> None:
         # All nodes at the same time, so that their statuses can be compared.
-        for node in self.cluster.members():
-            if self._has_clients(node):
-                self._publish_status(node, "status")
+        for node in self._watched_nodes():
+            self._publish_status(node, "status")
 
     def _publish_latencies(self) -> None:
         for node, channel in self._running_channels():
@@ -295,22 +297,27 @@ class Hub:
 
     def _publish_overview(self) -> None:
         # Also if nothing has changed: otherwise a calm cluster looks like a silent gateway to the page.
-        if self.client_count(OVERVIEW):
-            self._channel(OVERVIEW).publish("overview", self.cluster.overview())
+        if not self._channels.get(OVERVIEW):
+            return
+        overview = self.cluster.overview()
+        if overview is not None:
+            # The advice is most of the message, and rarely changes.
+            before, self._advice = self._advice, overview["advice"]
+            if before == self._advice:
+                del overview["advice"]
+        self._channel(OVERVIEW).publish("overview", overview)
 
     def _running_channels(self) -> list[tuple[str, Channel]]:
-        running = (node for node in self.cluster.members() if self.cluster.is_running(node))
-        return [(node, self._channel(node)) for node in running if self._has_clients(node)]
+        watched = ((self._member(node), self._channel(node)) for node in self._watched_nodes())
+        return [(member, channel) for member, channel in watched if self.cluster.is_running(member)]
 
-    def _has_clients(self, node: str) -> bool:
-        """Return whether to publish periodic messages. A client of another gateway may resume here and need them."""
-        return self._is_shared or self.client_count(node) > 0
+    def _watched_nodes(self) -> list[str]:
+        """Return for whom to publish periodic messages. A client of another gateway may resume here and need them."""
+        return [node for node in (*self.cluster.members(), LEADER) if self._is_shared or self._channels.get(node)]
 
-    def _disconnect_default_clients(self, node: str) -> None:
-        """Disconnect the clients of a stopped node that did not ask for it, so that they reconnect to the main node."""
-        for client in self._channel(node):
-            if not client.port_node:
-                self.end(client, GOING_AWAY, f"{node} stopped reporting")
+    def _member(self, node: str) -> str:
+        """Return the member whose data the clients of `node` get."""
+        return self.cluster.main_node() if node == LEADER else node
 
     def _sweep(self) -> None:
         now = asyncio.get_running_loop().time()

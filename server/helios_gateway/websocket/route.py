@@ -24,6 +24,7 @@ from helios_gateway.admission.access import AccessPolicy, header_token
 from helios_gateway.admission.connections import ClientLimits
 from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.limits import LimitExceeded, MessageLimits
+from helios_gateway.backend import LEADER
 from helios_gateway.websocket import frames
 from helios_gateway.websocket.fanout import INVALID_SINCE, Client, ResumePoint, parse_since
 from helios_gateway.websocket.frame_parser import FrameParser, ParseQueue, ProtocolError, close_code_of
@@ -38,7 +39,7 @@ _BEARER: Final = "bearer."
 
 
 class SocketRoute:
-    """The route of the WebSocket. Requests without `?node=` get the data of `node`; if it is "", of the main node."""
+    """The route of the WebSocket. Requests without `?node=` get the data of `node`; if it is "", of the leader."""
 
     def __init__(
         self,
@@ -70,11 +71,13 @@ class SocketRoute:
     async def _serve(self, request: web.Request) -> web.StreamResponse:
         claims = self._authorize(request)
         protocol = next((name for name in _protocols(request) if name in self._node_by_protocol), "")
-        node = request.query.get("node") or self._node or self._cluster.main_node()
+        node = request.query.get("node") or self._node
         if protocol:
             node = self._node_by_protocol[protocol]
-        elif not node or not self._cluster.members():
+        elif not self._cluster.members() and (node or "since" in request.query):
             return http_protocol.retry_later(503, "The cluster has not reported its nodes yet", 1.0)
+        elif not node:
+            node = LEADER
         elif node not in self._cluster.members():
             return http_protocol.text(404, f"Node not found: {node}")
         since = parse_since(request.query["since"]) if "since" in request.query else None
@@ -115,8 +118,7 @@ class SocketRoute:
         if transport is None:
             return response
         now = asyncio.get_running_loop().time()
-        port_node = self._node or request.query.get("node", "")
-        client = Client(transport, node, port_node, claims.sid, pinged_at=now, ponged_at=now, is_deflated=is_deflated)
+        client = Client(transport, node, self._node, claims.sid, pinged_at=now, ponged_at=now, is_deflated=is_deflated)
         message_limits = MessageLimits(self._limits, self._client_limits.rejections, who, self._client_limits.now_s)
         reader = FrameParser(
             transport,

@@ -26,7 +26,7 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.fetching import fetch_history
+from helios_desktop.core.recordings.fetching import download_part, fetch_history
 from helios_desktop.core.recordings.live_recorder import checkpoint_of
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
@@ -197,3 +197,17 @@ async def test_gap_that_a_gateway_will_fill_is_not_fetched_again(pair: Pair) -> 
     await fetch_history(pair.laptop, pair.download, lambda: None)
     with JournalReader(pair.laptop) as reader:
         assert [one for _seq, one in reader.observations()] == pair.seen
+
+
+async def test_part_is_requested_again_as_often_as_the_gateway_asks(tmp_path: Path) -> None:
+    waits_s = [0.001] * 20
+
+    async def download(_since_ns: int, _until_ns: int, _target: Path) -> bool:
+        if waits_s:
+            raise CallError(Failure(Cause.SERVER_ERROR, "503", waits_s.pop()))
+        return True
+
+    assert await download_part(download, 0, 1, tmp_path)
+    waits_s.append(86_400)
+    with pytest.raises(CallError):
+        await download_part(download, 0, 1, tmp_path)

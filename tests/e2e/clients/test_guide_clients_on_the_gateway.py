@@ -13,11 +13,24 @@ import signal
 import socket
 import sys
 import tempfile
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.admission.limits import Limits
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.recorder.observed_cluster import ObservedCluster
+from tests.e2e.etcd.cluster import Cluster, until
+from tests.e2e.etcd.conftest import create_cluster, etcd_version
+
+__all__ = ["create_cluster", "etcd_version"]
 
 GUIDE = os.environ.get("HELIOS_GUIDE", "")
 PORT = 8080
@@ -124,3 +137,36 @@ async def test_the_bash_client_works_as_printed(serve_at: object, tmp_path: Path
     async with serve_at(PORT), running("/bin/bash", script, env=env) as client:  # type: ignore[operator]  # a fixture
         lines = await until_printed(client, '"type":"status"', '"type":"latency"')
     assert lines[0] == "Connecting to WebSocket...\n"
+
+
+@pytest.mark.usefixtures("port_8080")
+async def test_both_clients_continue_after_the_leader_of_etcd_is_killed(
+    create_cluster: Callable[..., Cluster], node: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    (tmp_path / "guide.py").write_text(from_guide("Python Client", "python"))
+    (tmp_path / "guide.mjs").write_text(from_guide("JavaScript Client", "javascript"))
+    etcd = create_cluster(options=["--snapshot-count=5"])
+    await etcd.start()
+    addresses = tuple(parse_address(f"etcd://127.0.0.1:{member.port}") for member in etcd.members.values())
+    cluster = ObservedCluster(ClusterConfig("orders", addresses, Credentials()), SettingsFile(tmp_path))
+    gateway = Gateway({"orders": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=PORT, limits=Limits(uptime_s=0.5)))
+    async with (
+        gateway.serving(),
+        running(sys.executable, "-u", tmp_path / "guide.py") as python,
+        running(node, "--experimental-websocket", tmp_path / "guide.mjs") as javascript,
+    ):
+        old = await etcd.wait_for_leader()
+        await until(lambda: cluster.main_node() == old.name)
+        for client in (python, javascript):
+            await until_printed(client, "uptime", "status_request")
+        old.kill()
+        new = await etcd.wait_for_leader(*(member for member in etcd.members.values() if member is not old))
+        await until_printed(python, "Type: state_change", "'new_state': 'Leader'", f"'leader': '{new.name}'")
+        await until_printed(javascript, "Received: state_change", "new_state: 'Leader'", f"leader: '{new.name}'")
+        for _number in range(10):
+            await etcd.write()
+        await until_printed(javascript, "Received: snapshot", "wal_fsync", "Received: uptime")
+        lines = await until_printed(python, "Type: snapshot", "wal_fsync", "Type: uptime")
+    snapshot = next(line for line in lines if line.startswith("Type: snapshot"))
+    assert re.search(r"'index': [1-9].*'term': [1-9].*'size_bytes': [1-9].*'duration_ms': [0-9.]*[1-9]", snapshot)

@@ -103,6 +103,8 @@ async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Pag
     await cluster.apply(Stop("node3"))
     await page.until("document.querySelector('#members li').className === 'lost'")
     await page.until("document.querySelector('#incidents .open p')?.textContent.startsWith('node3 is ')")
+    await page.until("document.querySelector('#incidents .open details[open] .step')")
+    assert await page.run("document.documentElement.scrollWidth") <= 390, "also with the advice"
     await cluster.apply(Start("node3"))
     await page.until("!document.querySelector('#incidents .open') && !document.querySelector('#members .lost')")
 
@@ -114,6 +116,16 @@ async def test_page_shows_what_the_gateway_does_not_do(
     monkeypatch.setattr(cluster, "overview", lambda: {**overview(), "problems": "Not recording: Disk full."})
     await log_in(page)
     await page.until("document.getElementById('problems').innerText === 'Not recording: Disk full.'")
+
+
+async def test_unchanged_advice_is_not_sent_again(cluster: WatchedSimulation, page: Page) -> None:
+    await page.run(COUNT_SOCKETS)
+    await log_in(page)
+    await page.until(IS_LIVE)
+    await cluster.apply(Stop("node3"))
+    await page.until("document.querySelector('#incidents .step')")
+    await page.run("sockets[0].addEventListener('message', ({ data }) => (window.last = JSON.parse(data).data))")
+    await page.until("window.last && !last.advice && document.querySelector('#incidents .step')")
 
 
 async def test_durations_are_those_of_the_gateway(cluster: WatchedSimulation, page: Page) -> None:

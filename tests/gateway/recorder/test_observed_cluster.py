@@ -167,17 +167,60 @@ async def test_clients_of_the_documented_api_get_status_and_inferred_changes(obs
 async def test_status_of_a_stopped_node_is_not_invented(observed: Observed) -> None:
     async with observed.serving():
         leader = observed.cluster.main_node()
-        async with connected(observed.url) as socket, connected(observed.url, f"&node={leader}") as asked:
+        async with connected(observed.url, f"&node={leader}") as asked:
             await observed.nodes.apply(Stop(leader))
             error = await next_of(asked, "error")
             assert error["data"]["error"].startswith(f"no status from {leader} since 20")
-            # The client that did not ask for this node can reconnect, and gets another one.
-            async with asyncio.timeout(60):
-                while (await socket.receive()).type is aiohttp.WSMsgType.TEXT:
-                    pass
-            assert socket.close_code == 1001
             await observed.nodes.apply(Start(leader))
             assert (await next_of(asked, "status"))["data"]["node_id"] == leader
+
+
+async def test_client_without_a_node_follows_the_leader_through_a_complete_outage(observed: Observed) -> None:
+    async with observed.serving() as gateway, connected(observed.url) as socket:
+        old = (await next_of(socket, "status", state="Leader"))["data"]
+        assert gateway.hub.client_count(old["node_id"]) == 1
+        await observed.nodes.apply(Stop(old["node_id"]))
+        new = (await next_of(socket, "state_change", new_state="Leader"))["data"]
+        assert new["node_id"] != old["node_id"]
+        assert new["term"] > old["term"]
+        await next_of(socket, "status_update", node_id=new["node_id"], state="Leader")
+        for node in old["peers"]:
+            await observed.nodes.apply(Stop(node))
+        await next_of(socket, "state_change", old_state="Leader", new_state="Unknown", node_id=new["node_id"])
+        await until(lambda: not any(map(observed.cluster.is_running, observed.nodes.members())))
+        async with connected(observed.url) as late:
+            assert (await late.receive_json())["type"] == "error"
+            for node in observed.nodes.members():
+                await observed.nodes.apply(Start(node))
+            for client in (socket, late):
+                await next_of(client, "state_change", new_state="Leader")
+                await next_of(client, "status", state="Leader")
+
+
+async def test_client_can_connect_before_any_member_is_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    config = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
+    cluster = ObservedCluster(config, SettingsFile(tmp_path))
+    gateway = Gateway({"orders": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=Limits(status_s=0.05)))
+    async with gateway.serving(), connected(gateway.ports[""].url) as socket:
+        for _message in range(2):
+            await next_of(socket, "error", error="no member has reported a status yet")
+
+
+async def test_page_lists_recorded_incidents_with_advice_after_a_restart(observed: Observed, tmp_path: Path) -> None:
+    def advised() -> list[tuple[str, bool]]:
+        overview = observed.cluster.overview() or {}
+        pairs = zip(overview["incidents"], overview["advice"], strict=True)
+        return [(one["subject"], one["is_open"]) for one, steps in pairs if steps]
+
+    async with observed.serving():
+        follower = next(node for node in observed.nodes.members() if node != observed.cluster.main_node())
+        await observed.nodes.apply(Stop(follower))
+        await until(lambda: (follower, True) in advised())
+    await observed.nodes.apply(Start(follower))
+    observed.cluster = ObservedCluster(observed.cluster._config, SettingsFile(tmp_path))
+    async with observed.serving():
+        await until(lambda: (follower, False) in advised())
 
 
 async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> None:

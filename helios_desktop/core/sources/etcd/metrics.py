@@ -45,6 +45,8 @@ RECEIVED: Final = "etcd_network_peer_received_bytes_total"
 LINK_HEARTBEATS: Final = RECEIVED + '{From="0"}'
 SENT: Final = "etcd_network_peer_sent_bytes_total"
 RECEIVING_SNAPSHOT: Final = "etcd_network_snapshot_receive_inflights_total"
+SNAPSHOTS: Final = "etcd_debugging_snap_save_total_duration_seconds_count"
+SNAPSHOT_SECONDS: Final = "etcd_debugging_snap_save_total_duration_seconds_sum"
 _ROUND_TRIPS: Final = "etcd_network_peer_round_trip_time_seconds_count"
 _ROUND_TRIP_SECONDS: Final = "etcd_network_peer_round_trip_time_seconds_sum"
 _STARTED: Final = "process_start_time_seconds"
@@ -57,6 +59,8 @@ _NAMES: Final = (
     FAILED,
     RECEIVED,
     SENT,
+    SNAPSHOTS,
+    SNAPSHOT_SECONDS,
     _ROUND_TRIPS,
     _ROUND_TRIP_SECONDS,
 )

@@ -226,7 +226,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             interval = LinkBytes(since_ns, _before(at_ns, scrape.took_ms), scrape.count(metrics.LINK_HEARTBEATS))
             memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
-    syncs = scrape.count(metrics.SYNCS)
+    syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
     round_trips = metrics.round_trips_ms(scrape)
     names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
     measurement = Measurement(
@@ -248,6 +248,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         is_defragmenting=scrape.count(metrics.DEFRAGMENTING) > 0,
         is_receiving_snapshot=any(scrape.by_member(metrics.RECEIVING_SNAPSHOT).values()),
         round_trips_ms=tuple((name, round_trips[peer]) for peer, name in names.items() if peer in round_trips),
+        snapshot_ms=1000 * scrape.values.get(metrics.SNAPSHOT_SECONDS, 0) / snapshots if snapshots else None,
     )
     growth = report.growth
     if measurement.used_bytes is not None and (not growth or at_ns - growth[-1][0] >= GROWTH_PERIOD_NS):

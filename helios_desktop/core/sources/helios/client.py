@@ -4,7 +4,6 @@ import asyncio
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
 from contextlib import aclosing, asynccontextmanager
 from dataclasses import dataclass, replace
-from functools import partial
 from http import HTTPStatus
 from pathlib import Path
 from typing import Final
@@ -36,7 +35,8 @@ REQUEST_TIMEOUT_S: Final = 15.0
 """For a whole request, including the connection; for a WebSocket, until it is open."""
 READ_TIMEOUT_S: Final = 8.0
 """For a REST request. The Go gateway's uptime history can hang forever (wire.md §5), and others must not wait."""
-DOWNLOAD_TIMEOUT_S: Final = 300.0
+DOWNLOAD_TIMEOUT_S: Final = 780.0
+"""Longer than a gateway takes at most to queue, create and send a part."""
 MAX_RECORDING_BYTES: Final = 1024**3
 """The limit for one hour of a recording. Busy clusters need less than a tenth."""
 CLOSE_TIMEOUT_S: Final = 1.0
@@ -237,8 +237,21 @@ class GatewayClient:
 async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
     """Sign in, and yield a function that downloads parts of the gateway's recording. Raises `CallError`."""
     gateway = GatewayClient(endpoint)
+
+    async def download(since_ns: int, until_ns: int, path: Path) -> bool:
+        nonlocal token
+        try:
+            return await gateway.download_recording(token, since_ns, until_ns, path)
+        except CallError as error:
+            if error.failure.cause is not Cause.BAD_CREDENTIALS or not endpoint.credentials.has_login:
+                raise
+        # A long download outlasts its token.
+        token = await _sign_in(gateway, endpoint)
+        return await gateway.download_recording(token, since_ns, until_ns, path)
+
     try:
-        yield partial(gateway.download_recording, await _sign_in(gateway, endpoint))
+        token = await _sign_in(gateway, endpoint)
+        yield download
     finally:
         await gateway.close()
 

@@ -54,7 +54,7 @@ class _RequestEnvelope(Struct, frozen=True, gc=False):
     data: Raw = Raw()
 
 
-class _Flags(Struct, frozen=True, gc=False):
+class _Flags(Struct, frozen=True, gc=False, forbid_unknown_fields=True):
     status: bool = False
     latency: bool = False
     uptime: bool = False
@@ -64,12 +64,16 @@ class _Flags(Struct, frozen=True, gc=False):
     peer_changes: bool = False
 
 
+_MAX_REASON_LENGTH: Final = 80
 _request = msgspec.json.Decoder(_RequestEnvelope).decode
 _flags = msgspec.json.Decoder(_Flags).decode
 
 
 def decode_request(frame: str | bytes) -> Request:
-    """Decode a client's message. A missing topic is off, an unknown one is ignored, and an invalid one is an error."""
+    """Decode a client's message. A missing topic is off, and an unknown or invalid one is an error.
+
+    The Go gateway ignores unknown keys (wire.md §2), so that a misspelled topic silently turns everything off.
+    """
     try:
         request = _request(frame)
     except DECODE_ERRORS as error:
@@ -93,5 +97,8 @@ def _decode_subscribe(data: Raw) -> Subscribe | Refused:
     except DECODE_ERRORS as error:
         # msgspec ends its message with the path below `data`, as in "- at `$.status`".
         reason = str(error).replace("`$", "`data") if "`$" in str(error) else f"{error} - at `data`"
+        if "unknown field" in reason:
+            # The key is the client's own text, of any length.
+            reason = f"{reason[:_MAX_REASON_LENGTH]}; the topics are {', '.join(Topic)}"
         return Refused(f"subscribe: {reason}")
     return Subscribe(frozenset(topic for topic in Topic if getattr(flags, topic.value)))

@@ -34,10 +34,8 @@ def test_ping_and_unsubscribe_are_decoded() -> None:
     assert decode_request(b'{"type":"ping","timestamp":"2024-01-15T10:30:00Z"}') == Ping()
 
 
-def test_missing_topic_is_off_and_unknown_topic_is_ignored() -> None:
-    assert decode_request('{"type":"subscribe","data":{"status":true,"colour":"red"}}') == Subscribe(
-        frozenset({Topic.STATUS})
-    )
+def test_missing_topic_is_off() -> None:
+    assert decode_request('{"type":"subscribe","data":{"status":true}}') == Subscribe(frozenset({Topic.STATUS}))
     assert decode_request('{"type":"subscribe","data":{}}') == Subscribe(frozenset())
 
 
@@ -49,6 +47,7 @@ def test_missing_topic_is_off_and_unknown_topic_is_ignored() -> None:
         ('{"type":"subscribe","data":[]}', "data"),
         ('{"type":"subscribe","data":{"status":"yes"}}', "data.status"),
         ('{"type":"subscribe","data":{"latency":true,"peer_changes":1}}', "data.peer_changes"),
+        ('{"type":"subscribe","data":{"state_change":true}}', "`state_change` - at `data`; the topics are status, "),
         ('{"type":5}', "type"),
         ("nope", "not a message"),
         ("[" * 100_000, "not a message"),

@@ -1,0 +1,96 @@
+"""The messages of the documented API that no member sends itself, but that follow from the state. Pure.
+
+They depend on nothing else, so that all gateways of a shared stream send the same.
+"""
+
+from collections.abc import Collection, Sequence
+from statistics import fmean
+from typing import Final
+
+from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.model.messages import Latency, Snapshot, StateChange, Stats
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import MemberReport, Role
+from helios_desktop.core.model.timestamps import NS
+
+_RECENT_NS: Final = 30 * NS
+"""An older measurement is not sent any more."""
+
+
+class LeaderStateChange(StateChange, frozen=True, gc=False):
+    """A `state_change` for clients that follow the leader: `node_id` has become the leader, or no longer is."""
+
+    node_id: str
+
+
+def leader_change(
+    before: ClusterState, was_running: Collection[str], after: ClusterState, running: Collection[str]
+) -> LeaderStateChange | None:
+    """Return that a leader was elected, or else that it was lost; None if neither happened.
+
+    `was_running` and `running` are the members that report a status. The role of the others is "Unknown".
+    """
+    # Followers name a dead leader until their election timeout, so it must report itself.
+    old = before.health.leader if before.health.leader in was_running else None
+    new = after.health.leader if after.health.leader in running else None
+    node = new or old
+    if node is None:
+        return None
+    term = _term(after, node)
+    if old == new and not 0 < _term(before, node) < term:
+        return None
+    return LeaderStateChange(
+        _role(before, was_running, node), _role(after, running, node), term or after.term or 0, node
+    )
+
+
+def _term(state: ClusterState, node: str) -> int:
+    return (state.nodes[node].term or 0) if node in state.nodes else 0
+
+
+def _role(state: ClusterState, running: Collection[str], node: str) -> str:
+    member = state.health.members.get(node)
+    if node == state.health.leader and node in running:
+        role = Role.LEADER
+    elif member is None or node not in running or member.role is Role.LEADER:
+        role = Role.UNKNOWN  # a leader that was cut off does not know that it was deposed
+    else:
+        role = member.role
+    return role.value.capitalize()
+
+
+def measured_latency(report: MemberReport, now_ns: int) -> Latency | None:
+    """Return what was measured at a member that does not report the latency of its RPCs; None if that is nothing."""
+    recent = [one for one in report.measurements if now_ns - one.at_ns <= _RECENT_NS]
+    samples_ms = {
+        "status_request": [(one.at_ns - one.after_ns) / 1e6 for one in report.statuses if one.at_ns > one.after_ns],
+        "peer_round_trip": [took_ms for one in recent for _peer, took_ms in one.round_trips_ms],
+    }
+    aggregated = {name: _stats(values) for name, values in samples_ms.items() if values}
+    aggregated |= {kind.name.lower().replace(" ", "_"): kind.stats for one in recent for kind in one.writes}
+    return Latency(aggregated) if aggregated else None
+
+
+def _stats(values_ms: Sequence[float]) -> Stats:
+    return Stats(len(values_ms), round(fmean(values_ms), 6), round(min(values_ms), 6), round(max(values_ms), 6))
+
+
+def measured_snapshot(state: ClusterState, observation: Observation) -> tuple[str, Snapshot] | None:
+    """Return the member and its snapshot, if this observation has its metrics and they count a new one.
+
+    Metrics have only the duration. The other fields are those of the member when it was noticed.
+    """
+    observer = state.observers.get(observation.observer)
+    if observer is None or observer.node is None:
+        return None
+    report = observer.report
+    if report.status is None or report.measured is None or report.measured.source != observation.source:
+        return None
+    # The state can be that after later observations of the same batch.
+    measurement = next((one for one in report.measurements if one.at_ns == observation.received_ns), None)
+    if measurement is None or measurement.snapshot_ms is None:
+        return None
+    if observers_by_node(state.observers.values()).get(observer.node) is not observer:
+        return None  # another address of this member reports it too
+    status = report.status.value
+    return observer.node, Snapshot(status.applied_index, status.term, measurement.size_bytes, measurement.snapshot_ms)
