@@ -40,6 +40,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
 )
 from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS, format_duration, format_timestamp
 from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.member_sessions import internal_error
@@ -286,13 +287,16 @@ class ObservedCluster:
         if not self.is_running(node):
             return ServerError(f"no status from {node} since {format_timestamp(report.status.at_ns)}")
         status = report.status.value
+        # A change that the node has pushed is newer than its status, and must not be taken back.
+        role = status.role if report.role is None else report.role.value
+        leader = status.leader if role is status.role else node if role is Role.LEADER else None
         return Status(
             node_id=node,
-            state=status.role.value.capitalize(),
-            term=status.term or 0,
+            state=role.value.capitalize(),
+            term=report.present_term or status.term or 0,
             commit_index=status.commit_index or 0,
             last_applied=status.applied_index or 0,
-            leader=status.leader or "",
+            leader=leader or "",
             peers=tuple(member for member in self._members if member != node),
             snapshot_last=None if report.snapshot is None else report.snapshot.value.index,
         )

@@ -161,7 +161,7 @@ async def test_both_clients_continue_after_the_leader_of_etcd_is_killed(
         for client in (python, javascript):
             await until_printed(client, "uptime", "status_request")
         old.kill()
-        new = await etcd.wait_for_leader(*(member for member in etcd.members.values() if member is not old))
+        new = await etcd.wait_for_leader(old)
         await until_printed(python, "Type: state_change", "'new_state': 'Leader'", f"'leader': '{new.name}'")
         await until_printed(javascript, "Received: state_change", "new_state: 'Leader'", f"leader: '{new.name}'")
         for _number in range(10):

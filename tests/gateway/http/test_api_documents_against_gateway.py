@@ -32,6 +32,12 @@ NOT_ANSWERED_WELL: Final = {"/ws/cluster", "/api/auth/login", "/api/v1/auth/logo
 """The socket, the second paths of calls that were made well by their first, and the recording, which needs a real
 cluster.
 """
+NOT_ALWAYS_MEASURED: Final = {
+    "latency": {"aggregated", "peers"},
+    "uptime": {"total_sessions", "total_uptime"},
+    "snapshot": {"term", "size_bytes", "duration_ms"},
+}
+"""The fields that a real cluster can lack."""
 WRONG: Final = (None, True, 1.5, "text", [None], {"other": None})
 
 
@@ -210,7 +216,7 @@ def test_message_without_a_field_does_not_match_the_document(kind: str, seen: Se
         for part, key in [("", key) for key in message] + [("data", key) for key in body]:
             lacking = copy.deepcopy(message)
             del (lacking[part] if part else lacking)[key]
-            assert not validator.is_valid(lacking), f"{part}.{key}"
+            assert validator.is_valid(lacking) is (key in NOT_ALWAYS_MEASURED.get(kind, ())), f"{part}.{key}"
 
 
 @pytest.mark.parametrize("path", [OPENAPI_PATH, ASYNCAPI_PATH])
