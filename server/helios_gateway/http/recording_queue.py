@@ -41,7 +41,7 @@ class RecordingQueue:
             yield
 
     @asynccontextmanager
-    async def turn(self, username: str, sid: str, cluster: Hashable) -> AsyncIterator[None]:
+    async def turn(self, username: str, sid: str, cluster: str) -> AsyncIterator[None]:
         """Wait until the request can create its part within this context. Raises `QueueFullError`."""
         with ExitStack() as held:
             try:

@@ -237,7 +237,8 @@ class RecordingRoute:
         with ExitStack() as stack:
             try:
                 stack.enter_context(self._queue.admitted(claims.username, claims.sid))
-                async with self._queue.turn(claims.username, claims.sid, self._cluster), asyncio.timeout(_CREATE_S):
+                turn = self._queue.turn(claims.username, claims.sid, self._cluster.description)
+                async with turn, asyncio.timeout(_CREATE_S):
                     target = Path(stack.enter_context(TemporaryDirectory(prefix="helios-gateway-")), "part.helios")
                     is_awaited = request.transport is not None
                     has_data = is_awaited and await self._cluster.write_recording(target, since_ns, until_ns)

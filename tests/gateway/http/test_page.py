@@ -103,7 +103,7 @@ async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Pag
     await cluster.apply(Stop("node3"))
     await page.until("document.querySelector('#members li').className === 'lost'")
     await page.until("document.querySelector('#incidents .open p')?.textContent.startsWith('node3 is ')")
-    await page.until("document.querySelector('#incidents .open details[open] .step')")
+    await page.until("!!document.querySelector('#incidents .open details[open] .step')")
     assert await page.run("document.documentElement.scrollWidth") <= 390, "also with the advice"
     await cluster.apply(Start("node3"))
     await page.until("!document.querySelector('#incidents .open') && !document.querySelector('#members .lost')")
@@ -123,9 +123,9 @@ async def test_unchanged_advice_is_not_sent_again(cluster: WatchedSimulation, pa
     await log_in(page)
     await page.until(IS_LIVE)
     await cluster.apply(Stop("node3"))
-    await page.until("document.querySelector('#incidents .step')")
+    await page.until("!!document.querySelector('#incidents .step')")
     await page.run("sockets[0].addEventListener('message', ({ data }) => (window.last = JSON.parse(data).data))")
-    await page.until("window.last && !last.advice && document.querySelector('#incidents .step')")
+    await page.until("window.last && !last.advice && !!document.querySelector('#incidents .step')")
 
 
 async def test_durations_are_those_of_the_gateway(cluster: WatchedSimulation, page: Page) -> None:

@@ -41,7 +41,7 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import connection, timers
-from helios_desktop.core.sources.helios.client import GatewayClient
+from helios_desktop.core.sources.helios.client import GatewayClient, open_download
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.system.tasks import in_background
@@ -349,6 +349,12 @@ async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp
         observations = [one for _seq, one in fetched.observations()]
         assert observations
         assert observations == [one for _seq, one in recorded.observations()][: len(observations)]
+
+
+async def test_download_signs_in_again_if_its_token_has_ended(observed: Observed, tmp_path: Path) -> None:
+    async with observed.serving() as gateway, open_download(Endpoint(parse_address(observed.url), ADMIN)) as download:
+        gateway._auth.revoke_all()
+        assert not await download(1, 2, tmp_path / "part.helios")
 
 
 async def test_interrupted_download_is_no_error_of_the_gateway(

@@ -236,7 +236,7 @@ class GatewayClient:
 @asynccontextmanager
 async def open_download(endpoint: Endpoint) -> AsyncIterator[Download]:
     """Sign in, and yield a function that downloads parts of the gateway's recording. Raises `CallError`."""
-    gateway = GatewayClient(endpoint)
+    gateway, token = GatewayClient(endpoint), ""
 
     async def download(since_ns: int, until_ns: int, path: Path) -> bool:
         nonlocal token
