@@ -312,7 +312,7 @@ class Hub:
         return [(member, channel) for member, channel in watched if self.cluster.is_running(member)]
 
     def _watched_nodes(self) -> list[str]:
-        """Return for whom to publish periodic messages. A client of another gateway may resume here and need them."""
+        """Return the nodes that need periodic messages. A client of another gateway may resume here and need them."""
         return [node for node in (*self.cluster.members(), LEADER) if self._is_shared or self._channels.get(node)]
 
     def _member(self, node: str) -> str:

@@ -123,6 +123,7 @@ async def test_json_ping_gets_a_pong_without_data(served: Served) -> None:
     [
         (subscribe(status="yes"), "data.status"),
         (subscribe(peer_changes=1), "data.peer_changes"),
+        (subscribe(state_change=True), "unknown field `state_change`"),
         ('{"type":"subscribe"}', "data"),
         ('{"type":"subscribe","data":[true]}', "data"),
         ('{"type":"subscribe","data":null}', "data"),
@@ -144,7 +145,7 @@ async def test_invalid_request_gets_an_error_and_changes_nothing(served: Served,
 async def test_subscription_selects_topics_and_sends_the_status_immediately(served: Served) -> None:
     async with await served.open() as ws:
         await ws.receive_json(timeout=60)
-        await ws.send_str(subscribe(peer_changes=True, colour=7))
+        await ws.send_str(subscribe(peer_changes=True))
         await ws.send_str('{"type":"ping"}')
         assert (await ws.receive_json(timeout=60))["type"] == "pong"
         await served.fault(fault="heal")
