@@ -312,7 +312,7 @@ async def running_fleet(folder: Path, cluster: Cluster, clients: int) -> AsyncIt
         for process in (server, *gateways):
             process.start()
         async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as http:
-            nodes = ["", *sorted(cluster.members)]  # "" follows the leader
+            nodes = sorted(cluster.members)
             # One client per gateway stays there. The others go to the next one when they lose their connection.
             staying = [Client(nodes[0], [gateway], http, 0) for gateway in gateways]
             moving = [Client(nodes[number // 3 % len(nodes)], gateways, http, number) for number in range(clients - 3)]
