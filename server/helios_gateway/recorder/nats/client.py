@@ -143,7 +143,7 @@ class NatsConnection:
         elif isinstance(error, FAILURES):
             advice = "Check that nats-server is running with JetStream, and has space."
         else:
-            advice = "If this lasts, check the clocks of the gateways, and who can write to NATS."
+            advice = "If this lasts, check the clocks of the gateways, the space of NATS, and who can write to it."
         return (
             f"This gateway observes alone, without NATS at {', '.join(self.access.servers)} ({reason}). {advice} "
             "It joins again by itself."
