@@ -151,6 +151,9 @@ class ChaosSetup:
             played = [(wave, time.monotonic(), *await self._play(wave)) for wave in self._waves]
         finally:
             self._write_timeline()
+            for gateway in self._gateways:
+                gateway.kill()
+                shutil.copytree(gateway.disk, gateway.disk.with_name("last-data"))  # it vanishes with the namespace
         ends_s = [*(began_s for _wave, began_s, _faults, _errors in played[1:]), float("inf")]
         return [
             self._result(wave, fault, began_s, end_s, errors)
@@ -315,18 +318,16 @@ class ChaosSetup:
 
     def _note(self, text: str) -> None:
         self._timeline.append((time.monotonic(), text))
+        self._write_timeline()
 
     def _write_timeline(self) -> None:
-        """Write all faults and arrivals in order, and copy the disks, which vanish with the namespace."""
+        """Write all faults and arrivals so far, in order."""
         arrivals = [(one.at_s, " ".join(map(str, list(asdict(one).values())[1:]))) for one in self._receiver.arrivals]
         heartbeats = [(at_s, f"{sender} heartbeat") for sender, at_s in self._receiver.heartbeats]
         offset_s = time.time() - time.monotonic()
         with (self._folder / "timeline").open("w", encoding="utf-8") as file:
             for at_s, text in sorted([*self._timeline, *arrivals, *heartbeats]):
                 print(time.strftime("%H:%M:%S", time.gmtime(at_s + offset_s)), text, file=file)
-        for gateway in self._gateways:
-            gateway.kill()
-            shutil.copytree(gateway.disk, gateway.disk.with_name("last-data"))
 
 
 async def _keep_full(gateways: Sequence[AlertingGateway]) -> None:
