@@ -89,7 +89,8 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
     for incident in state.open_incidents:
         if incident.severity <= Severity.NOTICE:
             continue
-        text = incident.sentence if health.writes is Writes.WORKING else f"{incident.sentence} {health.writes_text}"
+        is_complete = health.writes is Writes.WORKING or health.writes_text == incident.sentence
+        text = incident.sentence if is_complete else f"{incident.sentence} {health.writes_text}"
         is_ending = incident.back_ns is not None
         yield Condition("incident", incident.subject, text, incident.severity, incident.since_ns, is_ending)
 
@@ -175,7 +176,8 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
     cleared: dict[AlertKey, int] = {}
     pending: dict[AlertKey, int] = {}
     changed: list[Alert] = []
-    was_suspended = now_ns - alerts.checked_ns > MAX_CHECK_INTERVAL_NS
+    # Time goes back if a gateway continues with the state of one that has another clock.
+    was_suspended = abs(now_ns - alerts.checked_ns) > MAX_CHECK_INTERVAL_NS
 
     def seen_ns(key: AlertKey) -> int:
         return now_ns if was_suspended else alerts.pending.get(key, now_ns)
@@ -198,7 +200,7 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
             active[key] = alert  # its resolve delay starts again
         else:
             ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
-            cleared_ns = alerts.cleared.get(key, ended.until_ns)
+            cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
             ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
             if now_ns - cleared_ns < _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1] * NS:
                 active[key], cleared[key] = ending, cleared_ns

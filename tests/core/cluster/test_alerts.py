@@ -2,8 +2,10 @@
 
 from hypothesis import given
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.alerts import Alerts, ConditionReport, check_alerts, find_conditions
+from helios_desktop.core.cluster.health import Writes
 from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
 from helios_desktop.core.model.event_types import Severity
 from tests.core.cluster.scene import NS, STOPPED, three_live
@@ -134,6 +136,15 @@ def test_no_alert_right_after_this_machine_was_suspended() -> None:
     assert len(story.go(16, "observer_lost")) == 1
 
 
+def test_time_that_goes_back_holds_back_neither_an_alert_nor_an_end() -> None:
+    story = ConditionSequence()
+    story.go(20, "observer_lost")
+    story.go(2, "incident")
+    story.now_ns -= 8 * 3600 * NS
+    news = story.go(5, "incident")
+    assert {(one.kind, one.until_ns is None) for one in news} == {("observer_lost", False), ("incident", True)}
+
+
 class ClusterWithAlerts:
     """A cluster whose gateways report every 5 s, and its alerts."""
 
@@ -168,6 +179,16 @@ def test_incident_is_one_alert_with_the_final_cause_and_the_duration() -> None:
     assert over.number == begun.number
     assert over.text.startswith("node1 was ")
     assert 20 <= passed_s(over) <= 30
+
+
+def test_incident_that_says_only_that_writes_are_stopped_says_it_once() -> None:
+    cluster = ClusterWithAlerts()
+    cluster.scene.frame("node3", "error", STOPPED)
+    cluster.wait(10, but=("node3",))
+    state = cluster.scene.state
+    (incident,) = state.open_incidents
+    health = replace(state.health, writes=Writes.STOPPED, writes_text=incident.sentence)
+    assert [one.text for one in find_conditions(replace(state, health=health)).conditions] == [incident.sentence]
 
 
 def test_lost_quorum_is_one_critical_alert() -> None:

@@ -174,7 +174,7 @@ class ChaosSetup:
             gateway.configure(self._clusters, self._nats, self._folder / "accounts.sqlite")
             gateway.start()
         if errors := await self._settle():
-            raise TimeoutError(*errors)
+            raise TimeoutError("\n".join(["The set-up did not become calm. Is the machine overloaded?", *errors]))
 
     async def _play(self, wave: Wave) -> tuple[list[ClusterFault], list[str]]:
         """Return the faults of the clusters, and what was wrong with the gateways afterwards."""
