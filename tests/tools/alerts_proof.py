@@ -95,6 +95,14 @@ async def is_scraped_as_healthy(port: int) -> bool:
         return False
 
 
+def alertmanager_command() -> list[str]:
+    """Debian's build reads its templates only from /usr/share, so an unpacked one gets a mount namespace."""
+    if Path("/usr/share/prometheus/alertmanager").is_dir():
+        return [ALERTMANAGER]
+    share, script = Path(ALERTMANAGER).parents[1] / "share", 'mount --bind "$0" /usr/share && exec "$@"'
+    return ["unshare", "--map-root-user", "--mount", "sh", "-c", script, str(share), ALERTMANAGER]
+
+
 def start(stack: AsyncExitStack, home: Path, *command: str) -> subprocess.Popen[bytes]:
     """Start a program, which ends with the stack."""
     environment = {**environment_in(home), "no_proxy": "*"}
@@ -127,7 +135,7 @@ async def prove(home: Path) -> None:
         gateway = run(sys.executable, "-m", "helios_gateway", *options)
         await receiver.expect("The gateway is started.", "heartbeat")
         run(
-            ALERTMANAGER,
+            *alertmanager_command(),
             f"--config.file={folder}/alertmanager.yml",
             f"--storage.path={home}/alertmanager",
             f"--web.listen-address=127.0.0.1:{alertmanager_port}",
