@@ -92,7 +92,7 @@ class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
         Meta(ge=0.1, le=10_000),
         setting_info(
             "Minimum free disk space",
-            "Below this, the oldest data is deleted; if that is not enough, recording stops.",
+            "Below this, the largest recordings lose their oldest data; if that is not enough, recording stops.",
             unit="GB",
             synonyms="full",
         ),

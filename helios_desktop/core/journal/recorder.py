@@ -36,6 +36,8 @@ _log = logging.getLogger(__name__)
 
 CHECKPOINT_EVERY: Final = 2_500
 """Number of observations between two checkpoints: at most this many must be folded to reach any point in time."""
+CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
+"""Large observations get a checkpoint sooner, because nothing after the last one can be deleted to free space."""
 CLOSING_S: Final = 10.0
 
 
@@ -60,7 +62,7 @@ class Recorder:
         self._queue = WriteQueue(max_waiting_bytes)
         self._writer_thread = WriterThread(path, run, self._queue, Retention(path, limits), connect)
         self._thread: threading.Thread | None = None
-        self._since_checkpoint = 0
+        self._since_checkpoint = self._bytes_since_checkpoint = 0
 
     async def open(self) -> Opening:
         """Open the file, or create it. `first_event` is valid afterwards. If the result is BUSY, make no more calls.
@@ -100,13 +102,14 @@ class Recorder:
     @property
     def wants_checkpoint(self) -> bool:
         """Whether to call `put_checkpoint` now, after the last observation that was recorded."""
-        is_due = self._since_checkpoint >= CHECKPOINT_EVERY or self._writer_thread.needs_checkpoint
-        return is_due and not self._queue.is_dropping
+        is_due = self._since_checkpoint >= CHECKPOINT_EVERY or self._bytes_since_checkpoint >= CHECKPOINT_BYTES
+        return (is_due or self._writer_thread.needs_checkpoint) and not self._queue.is_dropping
 
     def record(self, *recorded: RecordedObservation) -> None:
         """Record observations, oldest first, with the events that they reported and the numbers of these."""
-        lost = self._queue.lost
+        lost, put_bytes = self._queue.lost, self._queue.put_bytes
         self._queue.put(recorded)
+        self._bytes_since_checkpoint += self._queue.put_bytes - put_bytes
         self._since_checkpoint += len(recorded)
         if self._queue.lost != lost:
             if not self._writer_thread.needs_checkpoint:
@@ -117,13 +120,13 @@ class Recorder:
         """Store the state after everything recorded so far. Does nothing while observations are being dropped."""
         if self._queue.is_dropping:
             return
-        self._since_checkpoint = 0
+        self._since_checkpoint = self._bytes_since_checkpoint = 0
         self._writer_thread.needs_checkpoint = False
         self._queue.put_checkpoint(checkpoint)
 
     def begin_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
         """Continue with this state in a new run, because times within a run never decrease."""
-        self._since_checkpoint = 0
+        self._since_checkpoint = self._bytes_since_checkpoint = 0
         self._queue.put_run(run, checkpoint)
 
     def put_note(self, note: Note) -> None:

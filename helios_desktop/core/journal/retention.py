@@ -1,7 +1,8 @@
 """Deletes old observations from a journal: by age, by size, and if the disk is nearly full.
 
 A journal is deleted in segments, from one checkpoint to the next, so that every later point in time can still be
-reached.
+reached. If the disk is nearly full, the largest journals give up data first, so that a cluster that floods does not
+cost the others theirs.
 """
 
 import logging
@@ -9,6 +10,7 @@ import shutil
 import sqlite3
 import time
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from itertools import pairwise
 from pathlib import Path
@@ -45,6 +47,8 @@ _Boundary = tuple[int, int, int, int, int]
 _Note = tuple[int, int, int]
 _boundaries: Final = msgspec.json.Decoder(list[_Boundary]).decode
 _notes: Final = msgspec.json.Decoder(list[_Note]).decode
+_kept_bytes: Final[dict[Path, int]] = {}
+"""The journals that this process records, and how much of each cannot be deleted. Each thread writes its own entry."""
 
 
 @dataclass(frozen=True)
@@ -53,7 +57,7 @@ class Segment:
 
     has_checkpoint: it begins at a checkpoint, otherwise at the start of a run
     ends_run:       the next segment belongs to another run, which may have begun much later
-    share:          its part of all observations, from 0 to 1
+    share:          its part of all observations in the file, from 0 to 1
     has_note:       there is a note in it or near it
     run:            the id of its run
     """
@@ -105,6 +109,10 @@ class Retention:
         self._can_help = True
         self._logged_ns: dict[str, int] = {}
 
+    def close(self) -> None:
+        """End the recording: other journals can no longer count on this one to free space."""
+        _kept_bytes.pop(self._path, None)
+
     def check_free_space(self, connection: sqlite3.Connection) -> None:
         """Raise `LowDiskSpaceError` if the free disk space is below the limit, and deleting old data would not help.
 
@@ -149,14 +157,30 @@ class Retention:
         return None
 
     def _is_short_of_disk(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:
-        """Return whether the disk is too full, and deleting would free enough. Otherwise the data is better kept."""
+        """Return whether the disk is too full, and this journal is among those that must free space.
+
+        If all of them together cannot free enough, their data is better kept.
+        """
         used_bytes = _used_bytes(connection)
+        deletable = round(used_bytes * sum(segment.share for segment in segments if not segment.has_note))
+        _kept_bytes[self._path] = used_bytes - deletable
         # The file shrinks only when its log is copied back. Count the pages that are free by then.
         returning = max(0, self._path.stat().st_size - used_bytes)
         lacking = self._limits().free_bytes - self._free(self._path.parent) - returning
-        self._can_help = lacking <= used_bytes * sum(segment.share for segment in segments if not segment.has_note)
+        others = _deletable_beside(self._path) if lacking > 0 else []
+        self._can_help = lacking <= deletable + sum(others)
         self._is_lacking = lacking + returning > 0
-        return lacking > 0 and self._can_help
+        return self._can_help and lacking > sum(max(0, other - deletable) for other in others)
+
+
+def _deletable_beside(path: Path) -> list[int]:
+    """Return how many bytes each other journal in this folder can free, by its present size: it may grow fast."""
+    sizes = []
+    for other, kept in _kept_bytes.copy().items():
+        if other != path and other.parent == path.parent:
+            with suppress(OSError):
+                sizes.append(max(0, other.stat().st_size - kept))
+    return sizes
 
 
 def read_segments(connection: sqlite3.Connection) -> list[Segment]:
@@ -167,11 +191,11 @@ def read_segments(connection: sqlite3.Connection) -> list[Segment]:
     last = connection.execute(
         "SELECT coalesce((SELECT last_seq FROM chunk ORDER BY first_seq DESC LIMIT 1), 0)"
     ).fetchone()[0]
-    total = max(1, last - boundaries[0][0]) if boundaries else 1
+    kept = [(begin, end) for begin, end in pairwise(boundaries) if begin[3] or _has_rows(connection, begin, end)]
+    # The start of a run is still a boundary when its first segments were deleted. They do not count.
+    total = max(1, sum(end[0] - begin[0] for begin, end in kept) + max(0, last - boundaries[-1][0])) if kept else 1
     return [
-        _segment(begin, end, total, has_note=any(_is_near(note, begin, end) for note in notes))
-        for begin, end in pairwise(boundaries)
-        if begin[3] or _has_rows(connection, begin, end)
+        _segment(begin, end, total, has_note=any(_is_near(note, begin, end) for note in notes)) for begin, end in kept
     ]
 
 

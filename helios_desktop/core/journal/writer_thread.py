@@ -94,6 +94,11 @@ class WriteQueue:
         return self._written_count
 
     @property
+    def put_bytes(self) -> int:
+        """How much memory all observations that were added have used."""
+        return self._put_bytes
+
+    @property
     def is_dropping(self) -> bool:
         """Whether the last observation was dropped."""
         return self._dropping_since_ns is not None
@@ -285,6 +290,7 @@ class WriterThread:
             self._write_rest()
         finally:
             self._disconnect()
+            self._retention.close()
             self._lock.release()
 
     def stop(self) -> None:

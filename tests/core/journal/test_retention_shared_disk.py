@@ -1,0 +1,113 @@
+"""If the disk is nearly full, the largest journals pay: a cluster that floods costs the others nothing."""
+
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.journal.errors import LowDiskSpaceError
+from helios_desktop.core.journal.recorder import CHECKPOINT_BYTES, Recorder
+from helios_desktop.core.journal.retention import GIB, Retention, RetentionLimits
+from helios_desktop.core.journal.writer import Writer
+from tests.core.journal.recording import a_run
+from tests.core.journal.stream import NS, START_NS, ObservationStream
+from tests.core.journal.test_retention import SEGMENT, JournalWithLimits, run
+
+SEGMENT_BYTES: Final = 300_000
+ROOM_BYTES: Final = 20 * SEGMENT_BYTES
+"""What all journals together can use before the disk has less than `free_gb`."""
+
+
+class SharingJournal:
+    """A journal on a disk that has `ROOM_BYTES` for all journals in its folder."""
+
+    def __init__(self, journal: JournalWithLimits) -> None:
+        self.journal = journal
+        self.retention = Retention(journal.path, RetentionLimits, free_beside, lambda: journal.now_ns)
+
+    def grow(self, segments: int) -> None:
+        """Write, without checking the disk."""
+        self.journal.write_segments(segments, SEGMENT_BYTES)
+        self.journal.connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
+
+    def retain(self) -> None:
+        """Check the disk, and delete what must be deleted. Raises `LowDiskSpaceError`."""
+        self.journal.now_ns += 6 * NS
+        self.retention.check_free_space(self.journal.connection)
+        run(self.retention, self.journal.connection)
+        self.journal.connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
+
+    @property
+    def segments(self) -> int:
+        """How many are left."""
+        return len(self.journal.seqs()) // SEGMENT
+
+
+def free_beside(folder: Path) -> int:
+    return GIB + ROOM_BYTES - sum(path.stat().st_size for path in folder.glob("*.journal"))
+
+
+@pytest.fixture
+def create(tmp_path: Path) -> Iterator[Callable[[int], SharingJournal]]:
+    """Create journals with so many segments."""
+    with ExitStack() as stack:
+
+        def create(segments: int) -> SharingJournal:
+            path = tmp_path / f"{len(list(tmp_path.glob('*.journal')))}.journal"
+            connection = stack.enter_context(closing(open_journal(path)))
+            writer = Writer(connection)
+            writer.begin_run(START_NS, 1, "test", 1)
+            created = SharingJournal(JournalWithLimits(path, connection, writer, ObservationStream()))
+            stack.callback(created.retention.close)
+            created.grow(segments)
+            created.retain()
+            return created
+
+        yield create
+
+
+@pytest.mark.parametrize("flood", [15, 45])
+def test_flooding_cluster_neither_erases_nor_stops_the_recordings_of_others(
+    create: Callable[[int], SharingJournal], flood: int, tmp_path: Path
+) -> None:
+    calm, small, flooding = create(5), create(2), create(1)
+    for _round in range(2):
+        flooding.grow(flood)
+        for one in (calm, small, flooding):
+            one.retain()
+    assert (calm.segments, small.segments) == (5, 2)
+    assert 5 < flooding.segments < 15
+    assert free_beside(tmp_path) >= GIB
+
+
+def test_large_journals_end_with_equal_shares(create: Callable[[int], SharingJournal], tmp_path: Path) -> None:
+    journals = [create(2), create(2), create(2)]
+    journals[0].grow(17)
+    journals[1].grow(27)
+    for one in journals:
+        one.retain()
+    assert abs(journals[0].segments - journals[1].segments) <= 2
+    assert journals[2].segments == 2
+    assert free_beside(tmp_path) >= GIB
+
+
+def test_journal_that_is_no_longer_recorded_frees_nothing(create: Callable[[int], SharingJournal]) -> None:
+    calm, ended = create(2), create(2)
+    ended.grow(25)
+    ended.retention.close()
+    with pytest.raises(LowDiskSpaceError):
+        calm.retain()
+
+
+def test_few_large_observations_get_a_checkpoint_so_that_they_can_be_deleted(tmp_path: Path) -> None:
+    recorder, stream = Recorder(tmp_path / "a.journal", a_run()), ObservationStream()
+    wanted = []
+    for _checkpoint in range(2):
+        for _half in range(2):
+            recorder.record(stream.frame(padding=CHECKPOINT_BYTES // 2))
+            wanted.append(recorder.wants_checkpoint)
+        recorder.put_checkpoint(stream.checkpoint())
+    assert wanted == [False, True, False, True]
