@@ -29,13 +29,14 @@ from helios_gateway.config.reading import ConfigError, LoadedConfig, changed_key
 from helios_gateway.config.schema import Config, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.heartbeat import send_heartbeats
+from helios_gateway.recorder.isolation import isolate_blocking_calls
 from helios_gateway.recorder.observed_cluster import SourceError, open_clusters, reload_alert_settings
 
 _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
 _SERVING: Final = "serving"
-_PINGS_PER_DEADLINE: Final = 2
-"""As sd_watchdog_enabled(3) recommends."""
+_PINGS_PER_DEADLINE: Final = 10
+"""A ping is left out while a cluster is late. With the usual two, one late tick would end the gateway of all."""
 _SHUTDOWN_S: Final = 5.0
 """Time limit for everything after the clients have disconnected."""
 _log = logging.getLogger(__name__)
@@ -276,6 +277,7 @@ async def _serve(
     secrets: Mapping[str, str],
     access: SourceOptions,
 ) -> bool:
+    isolate_blocking_calls(asyncio.get_running_loop())
     clusters = await open_clusters(config.cluster, secrets, access)
     certificates = _certificates(config)
     gateway = Gateway(clusters, _options(config, accounts, certificates))

@@ -14,6 +14,7 @@ WATCHED_ELSEWHERE: Final = {
     "helios_desktop/cli/live_cluster.py: run": "`_on_monitor_done` passes its exception to the command",
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
     "helios_desktop/core/journal/recorder.py: open": "its failure is logged, and raises the alert `not_recording`",
+    "server/helios_gateway/recorder/isolation.py: getaddrinfo": "the thread passes every exception to the callers",
     "helios_desktop/qt/event_rows.py: __init__": "the thread passes every exception to the loop, and continues",
     "helios_desktop/qt/history/overview_loader.py: _load_next": "the receiver of `_done` takes the result",
     "helios_desktop/core/sources/etcd/front.py: read_from": "it takes the result of each call that it does not cancel",

@@ -10,6 +10,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import aiohttp
 import msgspec
@@ -20,6 +21,7 @@ from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.config.reading import ConfigError, changed_keys
 from helios_gateway.config.schema import Config, LogSettings, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.http.health import STALL_TIMEOUT_S
 from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
@@ -314,6 +316,15 @@ async def test_watchdog_is_notified_only_while_the_cluster_advances(manager: Man
         async with asyncio.timeout(60):
             await asked.wait()
         assert not manager.said_more()
+
+
+async def test_watchdog_deadline_outlasts_several_missed_pings(manager: Manager) -> None:
+    environment = {"NOTIFY_SOCKET": manager.path, "WATCHDOG_USEC": "10000000"}
+    with mock.patch.object(GatewayService, "_ping_watchdog") as ping:
+        async with running(environment=environment):
+            await manager.result()
+    (period_s,) = ping.call_args.args
+    assert 3 * period_s + STALL_TIMEOUT_S < 10
 
 
 @pytest.mark.parametrize(

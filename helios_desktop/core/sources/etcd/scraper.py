@@ -19,7 +19,7 @@ from helios_desktop.core.sources.http import parse_date, read_whole_body
 METRICS_TIMEOUT_S: Final = 3.0
 KEPT_STREAM_TIMEOUT_S: Final = 600.0
 """HTTP/1.1 cannot withdraw a request without closing the stream. So one that is kept waits for the late response."""
-MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
+MAX_METRICS_BYTES: Final = 2 * 1024 * 1024
 """Before and after inflating. The metrics usually have 160 kB, and 11 kB if they are compressed."""
 _TIMED_OUT: Final = Failure(Cause.TIMEOUT, "no metrics in time")
 _MAX_RESPONSES: Final = 4

@@ -14,6 +14,7 @@ import hpack
 
 from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.scraper import MAX_METRICS_BYTES
 
 METRICS: Final = "/metrics"
 END_STREAM: Final = 1
@@ -194,7 +195,7 @@ def _changing_members(asked: Asked) -> list[bytes]:
 
 _GZIP: Final = "Content-Encoding: gzip"
 _PING: Final = frame(Frame.PING, 0, bytes(8))
-_MOST: Final = 8 * 2**20 - 100
+_MOST: Final = MAX_METRICS_BYTES - 100
 """Just below the limit for metrics."""
 
 ON_CALLS: Final[dict[str, Respond]] = {

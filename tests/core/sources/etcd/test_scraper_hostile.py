@@ -48,7 +48,7 @@ async def test_attack_is_ended_by_a_limit(attack: str) -> None:
 @pytest.mark.parametrize("attack", ["gzip bomb", "endless metrics"])
 async def test_response_size_is_limited_before_and_after_inflating(attack: str) -> None:
     async with scraper_of(ON_METRICS[attack]) as scraper:
-        with pytest.raises(CallError, match=r"more than 8\.39"):
+        with pytest.raises(CallError, match=r"more than 2\.1"):
             await scraper.read("1")  # the member prepares its response, too
         tracemalloc.start()
         try:
@@ -61,7 +61,7 @@ async def test_response_size_is_limited_before_and_after_inflating(attack: str) 
 
 
 async def test_large_compressed_metrics_are_read_again_and_again() -> None:
-    comments = b"#%s\n" % random.Random(1).randbytes(50_000).hex().encode() * 30
+    comments = b"#%s\n" % random.Random(1).randbytes(50_000).hex().encode() * 20
     response = http(gzip.compress(comments + metrics_of(1), 1), "Content-Encoding: gzip")
     async with scraper_of(lambda _asked: response) as scraper:
         for _request in range(6):
