@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
@@ -36,6 +36,6 @@ class ClusterProjection:
         return RecordedObservation(observation, events, self.log.extend(events))
 
 
-def blank_projection(now_ns: int, first_event: int = 0) -> ClusterProjection:
+def blank_projection(now_ns: int, first_event: int = 0, max_events: int = DEFAULT_CAPACITY) -> ClusterProjection:
     """Return the projection of a cluster about which nothing is known yet."""
-    return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(start=first_event), SeriesStore())
+    return ClusterProjection(ClusterState(now_ns=now_ns), EventLog(max_events, first_event), SeriesStore())

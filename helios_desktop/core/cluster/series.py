@@ -246,6 +246,11 @@ class Series:
         self._breaks_s = [break_s + by_s for break_s in self._breaks_s]
         self.last_s += by_s
 
+    def drop_before(self, time_s: float) -> None:
+        """Drop the samples before this time, except the latest one."""
+        while self._count > 1 and self._times[self._start] < time_s:
+            self._drop_oldest()
+
     def _drop_oldest(self) -> None:
         self._start = (self._start + 1) % self._capacity
         self._count -= 1
@@ -294,6 +299,11 @@ class SeriesStore:
         """Move all samples in time."""
         for series in self._series.values():
             series.shift(by_s)
+
+    def drop_before(self, time_s: float) -> None:
+        """Drop the samples before this time, except the latest one of each series."""
+        for series in self._series.values():
+            series.drop_before(time_s)
 
     def add(self, before: ClusterState, after: ClusterState, observation: Observation) -> None:
         """Add the samples that follow from the step of the fold from `before` to `after`."""

@@ -49,6 +49,7 @@ class ClusterConfig:
     past:                what a monitor begins with
     is_unattended:       no user reconnects, so a monitor also retries what was rejected
     read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
+    keeps_recent_only:   a monitor keeps in memory only the last minutes, because no window shows it
     """
 
     name: str
@@ -72,6 +73,7 @@ class ClusterConfig:
     read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(
         default=None, compare=False, repr=False
     )
+    keeps_recent_only: bool = False
 
     @property
     def address(self) -> Address:

@@ -27,6 +27,8 @@ _FOLDER_IS_READ_ONLY: Final = frozenset({sqlite3.SQLITE_CANTOPEN, sqlite3.SQLITE
 _WAL_BYTES: Final = 16 * 1024 * 1024
 _WAL_PAGES: Final = _WAL_BYTES // 4096
 """With 4 KiB per page. A page that is written several times in a second is copied into the main file only once."""
+_WRITER_CACHE_KIB: Final = 128
+"""A journal is appended to, so few pages are used again. SQLite's default would fill 2 MB per cluster with old ones."""
 MAX_VALUE_BYTES: Final = 256 * 1024 * 1024
 """The largest value that is read. The program's own largest values are frames as escaped JSON."""
 _MAX_SQL_BYTES: Final = 1_000_000
@@ -110,6 +112,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
             connection.execute("PRAGMA synchronous = NORMAL")
             connection.execute(f"PRAGMA journal_size_limit = {_WAL_BYTES}")
             connection.execute(f"PRAGMA wal_autocheckpoint = {_WAL_PAGES}")
+            connection.execute(f"PRAGMA cache_size = -{_WRITER_CACHE_KIB}")
             if is_new:
                 schema.create(connection)
     except BaseException:

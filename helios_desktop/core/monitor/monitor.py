@@ -27,7 +27,7 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
@@ -77,6 +77,10 @@ CLOCK_JUMP_NS: Final = 2 * NS
 _CLOCK_NOISE_NS: Final = NS // 10
 HISTORY_NS: Final = 86_400 * NS
 """How far back to fetch what a gateway has recorded."""
+RECENT_NS: Final = 900 * NS
+"""How far the graphs go back for a gateway's new client; older values are in the history."""
+_RECENT_EVENTS: Final = 2_000
+"""Enough for a later message to complete an earlier event."""
 
 
 HistoryFetcher = Callable[[Path, Download, Callable[[], None]], Awaitable[None]]
@@ -127,10 +131,11 @@ class Monitor:
         self._clock_shift_ns = 0
         self._min_time_ns = 0
         """No observation gets an earlier time, since time never goes back within a run."""
+        events = _RECENT_EVENTS if config.keeps_recent_only else DEFAULT_CAPACITY
         self._projection = (
-            blank_projection(now_ns() if config.past is None else config.past.since_ns)
+            blank_projection(now_ns() if config.past is None else config.past.since_ns, max_events=events)
             if recorder is None
-            else blank_projection(recorder.started_ns, recorder.first_event)
+            else blank_projection(recorder.started_ns, recorder.first_event, events)
         )
         self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
@@ -373,10 +378,19 @@ class Monitor:
             for event in recorded.events:
                 if event.type == "node_reachable":
                     self._sessions.reconnect_to(event.node)
+        if self.config.keeps_recent_only and any(one.kind is Kind.TICK for one in observations):
+            self._drop_old_samples()
         if nodes is not projection.state.nodes:
             self._sessions.follow_members()
         if self._known is not None:
             self._sessions.recall_members(self._known, observations)
+
+    def _drop_old_samples(self) -> None:
+        """Keep the recent samples of the graphs, and those that the next checkpoint has to record."""
+        since_ns = self.state.now_ns - RECENT_NS
+        if self._journal is not None:
+            since_ns = min(since_ns, self._journal.checkpoint_ns)
+        self.series.drop_before(since_ns / NS)
 
     # A gateway that passes on its observations
 

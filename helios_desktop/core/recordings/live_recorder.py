@@ -23,6 +23,8 @@ class LiveRecorder:
         self.recorder = recorder
         self._projection = projection
         self._recorded: Versions = {}
+        self.checkpoint_ns = projection.state.now_ns
+        """The samples before this time are in a checkpoint."""
 
     def record(self, observations: Sequence[RecordedObservation]) -> None:
         """Record what the projection has just applied."""
@@ -33,7 +35,7 @@ class LiveRecorder:
     def put_checkpoint(self) -> None:
         """Record the current state and series."""
         self.recorder.put_checkpoint(checkpoint_of(self._projection, self._recorded))
-        self._recorded = versions(self._projection.series)
+        self._recorded, self.checkpoint_ns = versions(self._projection.series), self._projection.state.now_ns
 
     def begin_run(
         self, projection: ClusterProjection, ended_ns: int, history_since_ns: int | None, about: Mapping[str, str]
@@ -46,4 +48,4 @@ class LiveRecorder:
         checkpoint = checkpoint_of(projection, {})
         run = NewRun(ended_ns, checkpoint.at_ns, checkpoint.next_event, history_since_ns, about)
         self.recorder.begin_run(run, checkpoint)
-        self._recorded = versions(projection.series)
+        self._recorded, self.checkpoint_ns = versions(projection.series), checkpoint.at_ns

@@ -11,7 +11,7 @@ from contextlib import suppress
 from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
@@ -41,10 +41,10 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.timestamps import NS, format_duration, format_timestamp
+from helios_desktop.core.model.timestamps import format_duration, format_timestamp
 from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.member_sessions import internal_error
-from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.monitor import RECENT_NS, Monitor
 from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint
@@ -74,9 +74,6 @@ from helios_gateway.simulation.engine.simulation import Simulation
 
 if TYPE_CHECKING:
     from helios_gateway.recorder.nats.stream import SharedStream
-
-SAMPLES_NS: Final = 900 * NS
-"""How far the graphs of a new client go back; older values are in the history."""
 
 _log = logging.getLogger(__name__)
 
@@ -166,6 +163,7 @@ class ObservedCluster:
 
     def __init__(self, config: ClusterConfig, settings: SettingsFile, nats: NatsAccess | None = None) -> None:
         """With `nats`, all gateways of the cluster share what one of them observes."""
+        config = dataclasses.replace(config, keeps_recent_only=True)
         self.description = f"{config.name}: {', '.join(map(str, config.addresses))}"
         self._config = config
         self._overview = Overview(config.name, config.environment)
@@ -325,7 +323,7 @@ class ObservedCluster:
         # Unsent observations are already part of the state, so they must be sent before it.
         self._flush()
         checkpoint = self._monitor.checkpoint()
-        since_ns = self._monitor.state.now_ns - SAMPLES_NS
+        since_ns = self._monitor.state.now_ns - RECENT_NS
         samples, config = split_samples(checkpoint.samples, since_ns)[1], self._config
         return NamedCheckpoint(
             checkpoint.at_ns,

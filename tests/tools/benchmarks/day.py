@@ -86,7 +86,7 @@ def _of_gateways(*, is_go: bool) -> Iterator[list[Observation]]:
         yield seen
 
 
-def _of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
+def of_etcd(election_every_s: int) -> Iterator[list[Observation]]:
     """Yield the responses of three members that are asked every second."""
     rng, second, index = random.Random(1), 0, 1_000
     members = ", ".join(
@@ -148,7 +148,7 @@ async def record(path: Path, source: str, hours: float, elections: int = 0) -> N
     """Let a monitor record that many hours of this source, as fast as it can. Only etcd can have elections."""
     count = round(hours * 3600)
     is_go = source == "the Go gateway"
-    seconds = _of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
+    seconds = of_etcd(count // (elections + 1) + 1) if source == "etcd" else _of_gateways(is_go=is_go)
     config = ClusterConfig("Benchmark", (parse_address("http://n1:8080"),), Credentials())
     recorder = Recorder(path, describe_run(config, START_NS), limits=lambda: RetentionLimits(age_s=2 * hours * 3600))
     await recorder.open()

@@ -18,7 +18,7 @@ from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.front import sample_members, through_front
-from helios_desktop.core.sources.etcd.responses import MemberList, sender_of
+from helios_desktop.core.sources.etcd.responses import Member, MemberList, sender_of
 from helios_desktop.core.sources.etcd.route import Route
 from helios_desktop.core.sources.etcd.routes import open_route
 from helios_desktop.core.sources.failures import CallError
@@ -45,6 +45,8 @@ class MemberFinder:
         self._route = route
         self._confirmed: dict[str, Address] = {}
         self.seen: set[str] = set()
+        self._listed: Sequence[Member] = ()
+        self._candidates: Mapping[str, Sequence[Address]] = {}
         self._tried: Mapping[str, Sequence[Address]] | None = None
         self._retry_s = 0.0
 
@@ -67,7 +69,9 @@ class MemberFinder:
 
     async def find(self, listed: MemberList, own_id: str, *, is_front: bool) -> Mapping[str, Address]:
         """Return the addresses by id. A member that does not respond has one only if the others can be reached."""
-        candidates = self._candidates(listed)
+        if listed.members != self._listed:
+            self._listed, self._candidates = listed.members, self._find_candidates(listed)
+        candidates = self._candidates
         self._confirmed = {one: at for one, at in self._confirmed.items() if at in candidates.get(one, ())}
         if self._route.keeps_streams:
             return {one: addresses[0] for one, addresses in candidates.items()}  # a try would be a login
@@ -85,7 +89,7 @@ class MemberFinder:
             return {one: self._confirmed.get(one, addresses[0]) for one, addresses in candidates.items()}
         return {one: through_front(self._endpoint.address, one) for one in self.seen} if is_front else {}
 
-    def _candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
+    def _find_candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
         """Return the addresses that can lead to each member, the most likely first."""
         advertised = {member.id: dict.fromkeys(self._route.addresses_of(member)) for member in listed.members}
         users = Counter(address for addresses in advertised.values() for address in addresses)

@@ -1,0 +1,43 @@
+"""A gateway's monitor keeps only the last minutes in memory, and still records every sample."""
+
+import random
+import sqlite3
+import sys
+from contextlib import closing
+from itertools import islice
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.series import SeriesKey, restore_series
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.chunk import inflate
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import describe_run
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from tests.tools.benchmarks.day import of_etcd
+from tests.tools.truth.gateway import START_NS
+
+
+@pytest.mark.parametrize("checkpoint_every", [20, 200])
+async def test_old_samples_are_dropped_from_memory_once_they_are_recorded(
+    checkpoint_every: int, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.monitor.monitor.RECENT_NS", 10 * NS)
+    monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", checkpoint_every)
+    config = ClusterConfig("Test", (parse_address("etcd://n1"),), Credentials(), keeps_recent_only=True)
+    recorder = Recorder(tmp_path / "a.journal", describe_run(config, START_NS))
+    await recorder.open()
+    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    monitor.apply_relayed(monitor.checkpoint())
+    for observations in islice(of_etcd(sys.maxsize), 100):
+        monitor.apply_relayed(observations)
+    await monitor.close_recording()
+    with closing(sqlite3.connect(recorder.path)) as journal:
+        rows = journal.execute("SELECT samples FROM checkpoint ORDER BY seq").fetchall()
+    key = SeriesKey("lag", "n2", "value")
+    assert len(restore_series(inflate(samples) for (samples,) in rows).get(key) or ()) == 100
+    assert 10 <= len(monitor.series.get(key) or ()) < 40
