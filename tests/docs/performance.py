@@ -27,9 +27,9 @@ minutes each, and run only if they are named. `make test` runs each row once at 
 
 ## Comparisons
 
-Time for the same work in the same run, in per cent of the peer's time:
+Time or memory for the same work in the same run, in per cent of the peer's:
 
-![Our time in per cent of the other's](pictures/performance-peers.svg)
+![Our cost in per cent of the other's](pictures/performance-peers.svg)
 
 The Go gateway and its web page are not included, because they are not installed with the tests.
 
@@ -60,8 +60,18 @@ machine. None of this is a timed test.
    `incidents` ends, and until `report` ends, each compared with a start of the window without a recording. Creating
    the recording takes most of the time, so it is kept in `build/bench` until the journal or the fold changes.
 8. The size of the journal of three calm nodes, as of a whole day. Two hours are recorded in virtual time.
+9. `helios-gateway` and Prometheus, which scrapes every second, watch the same real etcd for 30 s: three members with
+   client certificates, and two writes per second. Memory is the resident size. It needs `make etcd prometheus`.
+10. That etcd is saved under 100 names, because 300 members do not fit on one machine. Each name has its own
+    connections, state, journal and alerts. If the gateway skips polls because the machine is busy, its processor time
+    is scaled up to all that were due. The growth is that of three monitors in 30 virtual minutes; by then, the
+    graphs and caches are full. A member's cost is what it takes more than unwatched, divided by the number of names.
+    The targets are 1 % of a core per cluster, and 400 MiB for 100. That takes two idle cores; on a busy machine, choose
+    fewer with `HELIOS_BENCH_CLUSTERS=20`.
+11. Two gateways watch that etcd under ten names, and a follower is killed: the mean time until the webhook has the
+    alert. One gateway also watches a member that hangs, and a server that poses as 17 members with the largest metrics.
 """
-ROWS: Final = range(1, 9)
+ROWS: Final = range(1, 12)
 
 
 @dataclass(frozen=True)
@@ -131,7 +141,7 @@ def peers_chart(results: Results) -> str:
             if figure.peer is not None:
                 share = figure.judged if figure.least is None else 1 / figure.judged
                 bars.append(Bar(number, figure.measure, share, f"{share * 100:.0f} % of {figure.peer.name}"))
-    return _chart("Time in per cent of what others take", "peer", bars)
+    return _chart("Cost in per cent of what others take", "peer", bars)
 
 
 def _chart(title: str, line: str, bars: list[Bar]) -> str:

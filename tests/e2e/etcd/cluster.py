@@ -18,6 +18,7 @@ from types import MappingProxyType
 from typing import IO, Any, Final
 
 import aiohttp
+import trustme
 
 from helios_desktop.core.model.timestamps import format_timestamp
 from tests.e2e.etcd.logs import LoggedTruth, parse_logs
@@ -69,6 +70,19 @@ class Certificates:
     server_key: Path
     client: Path
     client_key: Path
+
+
+def create_certificates(folder: Path) -> Certificates:
+    """Write the certificates of a new CA into a folder."""
+    authority = trustme.CA()
+    paths = {name: folder / f"{name}.pem" for name in ("ca", "server", "server_key", "client", "client_key")}
+    authority.cert_pem.write_to_path(paths["ca"])
+    for name in ("server", "client"):
+        # Without a common name, which etcd would take for the name of a user.
+        issued = authority.issue_cert("127.0.0.1")
+        issued.cert_chain_pems[0].write_to_path(paths[name])
+        issued.private_key_pem.write_to_path(paths[f"{name}_key"])
+    return Certificates(**paths)
 
 
 @dataclass
@@ -157,13 +171,14 @@ class EtcdMember:
 
     def _inject(self, call: str, fault: str) -> subprocess.Popen[str]:
         command = ["strace", "-f", "-qq", "-o/dev/null", f"--trace={call}", f"--inject={call}:{fault}"]
-        return subprocess.Popen([*command, f"--attach={self._pid}"], stderr=subprocess.PIPE, text=True)
+        return subprocess.Popen([*command, f"--attach={self.pid}"], stderr=subprocess.PIPE, text=True)
 
     def _is_traced_by(self, strace: subprocess.Popen[str]) -> bool:
-        return f"TracerPid:\t{strace.pid}\n" in Path(f"/proc/{self._pid}/status").read_text()
+        return f"TracerPid:\t{strace.pid}\n" in Path(f"/proc/{self.pid}/status").read_text()
 
     @property
-    def _pid(self) -> int:
+    def pid(self) -> int:
+        """The id of the process; 0 before its first start."""
         return 0 if self._process is None else self._process.pid
 
     @property

@@ -5,9 +5,8 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
-import trustme
 
-from tests.e2e.etcd.cluster import ETCD, Certificates, Cluster
+from tests.e2e.etcd.cluster import ETCD, Certificates, Cluster, create_certificates
 from tests.programs import skip_unless_ci
 
 
@@ -41,12 +40,4 @@ async def create_cluster(tmp_path: Path, etcd_version: str) -> AsyncIterator[Cal
 @pytest.fixture
 def certificates(tmp_path: Path) -> Certificates:
     """Certificates of a new CA."""
-    authority = trustme.CA()
-    paths = {name: tmp_path / f"{name}.pem" for name in ("ca", "server", "server_key", "client", "client_key")}
-    authority.cert_pem.write_to_path(paths["ca"])
-    for name in ("server", "client"):
-        # Without a common name, which etcd would take for the name of a user.
-        issued = authority.issue_cert("127.0.0.1")
-        issued.cert_chain_pems[0].write_to_path(paths[name])
-        issued.private_key_pem.write_to_path(paths[f"{name}_key"])
-    return Certificates(**paths)
+    return create_certificates(tmp_path)

@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -57,3 +58,14 @@ def own_mib() -> float:
     """What this process holds without the pages of files, which the system can drop at any time."""
     status = Path("/proc/self/status").read_text()
     return int(status.partition("RssAnon:")[2].split()[0]) / 1024
+
+
+def resident_mib(pid: int) -> float:
+    """Return what a process holds in memory, with the pages of files."""
+    status = Path(f"/proc/{pid}/status").read_text()
+    return int(status.partition("VmRSS:")[2].split()[0]) / 1024
+
+
+def cpu_s(pid: int) -> float:
+    """Return the processor time of a process, in user and system mode, far more exactly than /proc/PID/stat."""
+    return time.clock_gettime((~pid << 3) | 2)  # the clock that clock_getcpuclockid(3) returns on Linux

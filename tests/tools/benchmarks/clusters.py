@@ -1,0 +1,247 @@
+"""Rows 9 to 11: what `helios-gateway` costs for one etcd cluster and for a hundred, and whether one delays the others.
+
+300 etcd processes do not fit on one machine. So one real cluster is saved under many names. The gateway shares nothing
+between names: each has its own connections, TLS contexts, state, journal and alerts.
+"""
+
+import asyncio
+import json
+import os
+import shutil
+import sqlite3
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager, closing, suppress
+from dataclasses import dataclass
+from pathlib import Path
+from statistics import mean
+from typing import Final
+
+from aiohttp import ClientError, web
+from aiohttp.test_utils import TestServer
+
+from helios_desktop.core.system.tasks import in_background
+from tests.e2e.etcd.cluster import Cluster, EtcdError, create_certificates, free_port, until
+from tests.tools.benchmarks.day import WRITES_PER_S
+from tests.tools.benchmarks.figure import Figure, Peer
+from tests.tools.benchmarks.process import ROOT, cpu_s, output, resident_mib
+
+PROMETHEUS: Final = shutil.which("prometheus", path=os.environ.get("HELIOS_PROMETHEUS") or None)
+SECONDS: Final = 30
+MANY: Final = int(os.environ.get("HELIOS_BENCH_CLUSTERS", "100"))
+
+_OBSERVATIONS_PER_S: Final = 5.5
+"""Three statuses, the metrics of three members every 2 s, and a tick."""
+_FIRST_OBSERVATIONS: Final = 24
+"""With that many, a cluster of three has all its connections."""
+_Profile = Mapping[str, object]
+
+
+@dataclass(frozen=True)
+class _Recording:
+    """A running gateway."""
+
+    pid: int
+    journals: Path
+
+    def observations(self) -> list[int]:
+        """Return how many observations the journal of each calm cluster has."""
+        counts = []
+        for path in self.journals.glob("*calm*.journal"):
+            with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as journal:
+                is_created = journal.execute("SELECT 1 FROM sqlite_schema WHERE name = 'chunk'").fetchone()
+                select = "SELECT coalesce(max(last_seq), 0) FROM chunk" if is_created else "SELECT 0"
+                counts.append(journal.execute(select).fetchone()[0])
+        return counts
+
+
+@asynccontextmanager
+async def _process(*command: str, **options: object) -> AsyncIterator[asyncio.subprocess.Process]:
+    process = await asyncio.create_subprocess_exec(*command, cwd=ROOT, **options)  # type: ignore[arg-type]
+    try:
+        yield process
+    finally:
+        if process.returncode is None:
+            process.kill()
+        await process.communicate()
+
+
+@asynccontextmanager
+async def _etcd(folder: Path) -> AsyncIterator[tuple[Cluster, _Profile]]:
+    """Run three members with client certificates, and write to them. Yield them with their settings as saved."""
+    files = create_certificates(folder)
+    cluster = Cluster(folder, certificates=files)
+
+    async def write() -> None:
+        while True:
+            with suppress(EtcdError, ClientError):  # a busy machine can cause an election
+                await cluster.call("kv/put", {"key": "YQ==", "value": "YQ=="}, leader)
+            await asyncio.sleep(1 / WRITES_PER_S)
+
+    try:
+        await cluster.start()
+        leader = await cluster.wait_for_leader()
+        profile = {"ca_file": str(files.ca), "cert_file": str(files.client), "key_file": str(files.client_key)}
+        async with in_background(write(), "writes"):
+            yield cluster, {"addresses": [f"etcd://127.0.0.1:{leader.port}"], **profile}
+    finally:
+        await cluster.close()
+
+
+def _configure(config: Path, profiles: Mapping[str, _Profile], webhook: str) -> None:
+    config.mkdir()
+    (config / "settings.toml").write_text(f'[alerts]\nwebhook = "{webhook}"\n' if webhook else "")
+    lines = []
+    for name, profile in profiles.items():
+        lines.append(f"[profiles.{name}]")
+        lines += (f"{key} = {json.dumps(value)}" for key, value in {"name": name, **profile}.items())
+    (config / "profiles.toml").write_text("\n".join(lines))
+    (config / "password").write_text("a long password")
+
+
+@asynccontextmanager
+async def _gateway(profiles: Mapping[str, _Profile], webhook: str = "") -> AsyncIterator[_Recording]:
+    """Run a gateway for these saved clusters. Yield it when all of them are recorded."""
+    with tempfile.TemporaryDirectory() as folder:
+        config = Path(folder, "helios-desktop")
+        _configure(config, profiles, webhook)
+        environment = os.environ | {"XDG_DATA_HOME": folder, "XDG_CONFIG_HOME": folder}
+        gateway = (sys.executable, "-m", "helios_gateway")
+        account = ("user", "add", "ada", "--role=admin", f"--password-file={config / 'password'}")
+        async with _process(*gateway, *account, env=environment, stdout=subprocess.DEVNULL) as adding:
+            await adding.wait()
+        sources = [f"--cluster={name}" for name in profiles]
+        quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
+        async with _process(*gateway, "--port=0", *sources, env=environment, **quiet) as process:
+            recording = _Recording(process.pid, config / "journals")
+            while min(recording.observations(), default=0) < _FIRST_OBSERVATIONS:
+                assert process.returncode is None, "the gateway has ended"
+                await asyncio.sleep(0.5)
+            yield recording
+
+
+def _calm(profile: _Profile, count: int) -> dict[str, _Profile]:
+    return {f"calm-{number}": profile for number in range(count)}
+
+
+async def _per_cent_of_a_core(pids: Sequence[int], seconds: float) -> list[float]:
+    before = [cpu_s(pid) for pid in pids]
+    since_s = time.monotonic()
+    await asyncio.sleep(seconds)
+    return [100 * (cpu_s(pid) - spent) / (time.monotonic() - since_s) for pid, spent in zip(pids, before, strict=True)]
+
+
+async def _one(folder: Path, *, is_tiny: bool) -> list[Figure]:
+    assert PROMETHEUS, "Prometheus is missing: run `make prometheus`, or set HELIOS_PROMETHEUS to its folder"
+    async with _etcd(folder) as (cluster, profile):
+        job = {
+            "job_name": "etcd",
+            "scheme": "https",
+            "tls_config": {key: value for key, value in profile.items() if key.endswith("_file")},
+            "static_configs": [{"targets": [f"127.0.0.1:{member.port}" for member in cluster.members.values()]}],
+        }
+        config = folder / "prometheus.yml"
+        config.write_text(json.dumps({"global": {"scrape_interval": "1s"}, "scrape_configs": [job]}))
+        options = (f"--config.file={config}", f"--storage.tsdb.path={folder / 'tsdb'}")
+        async with (
+            _process(
+                PROMETHEUS, *options, f"--web.listen-address=127.0.0.1:{free_port()}", stderr=subprocess.DEVNULL
+            ) as prometheus,
+            _gateway(_calm(profile, 1)) as gateway,
+        ):
+            await asyncio.sleep(0 if is_tiny else 5)  # Prometheus finds its targets after 5 s
+            ours, theirs = await _per_cent_of_a_core([gateway.pid, prometheus.pid], 1 if is_tiny else SECONDS)
+            memory = Peer("Prometheus", resident_mib(prometheus.pid))
+            return [
+                Figure("one etcd cluster: CPU", ours, "% of a core", most=2, peer=Peer("Prometheus", theirs or 0.01)),
+                Figure("one etcd cluster: memory", resident_mib(gateway.pid), "MiB", most=1.5, peer=memory),
+            ]
+
+
+async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
+    count, seconds = (2, 1) if is_tiny else (MANY, SECONDS)
+    async with _etcd(folder) as (cluster, profile):
+        members = [member.pid for member in cluster.members.values()]
+        unwatched = await _per_cent_of_a_core(members, seconds / 10)
+        async with _gateway(_calm(profile, count)) as gateway:
+            since_s, before = time.monotonic(), sum(gateway.observations())
+            ours, *watched = await _per_cent_of_a_core([gateway.pid, *members], seconds)
+            due = count * _OBSERVATIONS_PER_S * (time.monotonic() - since_s)
+            # A busy machine lets the gateway skip polls, which must not make it look cheaper.
+            share = min(1.0, max(1, sum(gateway.observations()) - before) / due)
+            memory_mib = resident_mib(gateway.pid)
+    growth_mib = float(output("clusters_memory", "0.02" if is_tiny else "0.5"))
+    member = (mean(watched) - mean(unwatched)) / count / share
+    return [
+        Figure(f"{count} etcd clusters: CPU", ours / share, "% of a core", most=count),
+        Figure(f"{count} etcd clusters: observations recorded", 100 * share, "% of those due", least=95),
+        Figure(f"{count} etcd clusters: memory", memory_mib, "MiB", most=400),
+        Figure(f"{count} etcd clusters: memory with full graphs", memory_mib + count * growth_mib, "MiB", most=400),
+        Figure("CPU of an etcd member for one gateway", member, "% of a core", most=0.5),
+    ]
+
+
+async def _hostile(stack: AsyncExitStack, attack: str, members: int) -> _Profile:
+    """Start a server that poses as that many members, and attacks from the beginning."""
+    command = (sys.executable, "-m", "tests.tools.hostile_etcd", "--serve", f"--members={members}", attack)
+    server = await stack.enter_async_context(_process(*command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+    assert server.stdin is not None
+    assert server.stdout is not None
+    port = int(await server.stdout.readline())
+    server.stdin.write(b"\n")
+    return {"addresses": [f"etcd://127.0.0.1:{port}"]}
+
+
+async def _isolation(folder: Path, *, is_tiny: bool) -> list[Figure]:
+    count, members = (1, 1) if is_tiny else (10, 17)
+    arrived_s: dict[str, dict[str, float]] = {"alone": {}, "troubled": {}}
+
+    async def receive(request: web.Request) -> web.Response:
+        alert = await request.json()
+        if alert["cluster"].startswith("calm") and not follower.is_running:
+            arrived_s[request.match_info["gateway"]].setdefault(alert["cluster"], time.monotonic())
+        return web.Response()
+
+    app = web.Application()
+    app.router.add_post("/{gateway}", receive)
+    async with _etcd(folder) as (cluster, profile), AsyncExitStack() as stack:
+        leader = await cluster.wait_for_leader()
+        follower = next(member for member in cluster.members.values() if member is not leader)
+        webhook = await stack.enter_async_context(TestServer(app, host="127.0.0.1"))
+        calm = _calm(profile, count)
+        trouble = {
+            "hanging": await _hostile(stack, "trickle", 1),
+            "flooding": await _hostile(stack, "largest metrics", members),
+        }
+        await asyncio.gather(
+            stack.enter_async_context(_gateway(calm, str(webhook.make_url("/alone")))),
+            stack.enter_async_context(_gateway(calm | trouble, str(webhook.make_url("/troubled")))),
+        )
+        await asyncio.sleep(0 if is_tiny else 10)  # until the flood comes from all members
+        fault_s = time.monotonic()
+        follower.kill()
+        await until(lambda: all(len(times) == count for times in arrived_s.values()))
+    alone, troubled = (mean(times.values()) - fault_s for times in arrived_s.values())
+    measure = "fault to alert, beside clusters that hang and flood"
+    return [Figure(measure, troubled, "s", most=1.2, peer=Peer("a calm gateway", alone))]
+
+
+def measure_one(is_tiny: bool) -> list[Figure]:
+    """Return the cost of one cluster, beside Prometheus."""
+    with tempfile.TemporaryDirectory() as folder:
+        return asyncio.run(_one(Path(folder), is_tiny=is_tiny))
+
+
+def measure_many(is_tiny: bool) -> list[Figure]:
+    """Return the cost of many clusters, for the gateway and for a member."""
+    with tempfile.TemporaryDirectory() as folder:
+        return asyncio.run(_many(Path(folder), is_tiny=is_tiny))
+
+
+def measure_isolation(is_tiny: bool) -> list[Figure]:
+    """Return how long an alert takes in two gateways, one of which also watches clusters in trouble."""
+    with tempfile.TemporaryDirectory() as folder:
+        return asyncio.run(_isolation(Path(folder), is_tiny=is_tiny))

@@ -1,0 +1,46 @@
+"""For row 10: prints by how many MiB a cluster of a gateway grows from its first minute until the given hour."""
+
+import asyncio
+import random
+import sys
+import tempfile
+from itertools import islice
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import describe_run
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.credentials import Credentials
+from tests.tools.benchmarks.day import of_etcd
+from tests.tools.benchmarks.process import own_mib
+from tests.tools.truth.gateway import START_NS
+
+CLUSTERS: Final = 3
+
+
+async def _growth_mib(folder: Path, hours: float) -> float:
+    config = ClusterConfig("Benchmark", (parse_address("etcd://n1"),), Credentials(), keeps_recent_only=True)
+    monitors = []
+    for number in range(CLUSTERS):
+        recorder = Recorder(folder / f"{number}.journal", describe_run(config, START_NS))
+        await recorder.open()
+        monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+        monitor.apply_relayed(monitor.checkpoint())
+        monitors.append(monitor)
+    seconds, sizes_mib = of_etcd(sys.maxsize), []
+    for _minute in range(round(hours * 60)):
+        for observations in islice(seconds, 60):
+            for monitor in monitors:
+                monitor.apply_relayed(observations)
+        await asyncio.gather(*(monitor.flush_recording() for monitor in monitors))
+        sizes_mib.append(own_mib())
+    await asyncio.gather(*(monitor.close_recording() for monitor in monitors))
+    return (sizes_mib[-1] - sizes_mib[0]) / CLUSTERS
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        print(asyncio.run(_growth_mib(Path(temporary), float(sys.argv[1]))))
