@@ -19,7 +19,13 @@ In the advice, words in capitals stand for your values. Commands with `etcdctl` 
 usual options for addresses and certificates. A command for the machine of a member gets `ssh HOST`
 in front if its host is known. The program never runs any of them.
 """
-_WORDS: Final = {"nodes": "MEMBER", "node": "MEMBER", "peers": "the other members", "at": "the incident began"}
+_WORDS: Final = {
+    "nodes": "MEMBER",
+    "ends": "HOST and the other members",
+    "node": "MEMBER",
+    "peers": "the other members",
+    "at": "the incident began",
+}
 _SCOPES: Final = {
     Scope.CAUSE: "",
     Scope.EFFECT: "It is an incident of its own only while no cause is known.",

@@ -63,6 +63,7 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     )
     arguments["period"] = _period(incident.since_ns, over_ns)
     host = "" if _is_loopback(values["host"]) else arguments.get("host", "")
+    words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
     words["pl"] = "s" * (len(nodes) > 1)
     found = list(rule.advice if over_ns is None or rule.review is None else rule.review)
     if over_ns is None and incident.is_probable and rule.doubt:

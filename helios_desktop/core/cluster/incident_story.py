@@ -26,6 +26,7 @@ MAX_EVIDENCE: Final = 4
 
 _LATER_NS: Final = 8 * NS
 _COMMITS: Final = "commit_rate"
+_BETWEEN_MEMBERS: Final = ("lag", "latency", "round_trip")
 _GENERAL_CLUES: Final = {LOST_CLUE: 2, ELECTED_CLUE: 3, KEPT_RUNNING_CLUE: 4}
 _LAST_MARKS: Final[Mapping[Ending | None, str]] = {
     Ending.REMOVED: "{nodes} {was} removed from the cluster",
@@ -146,7 +147,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         marks=() if rule is None else _marks(incident, rule, later_ns),
         evidence=_evidence(incident, state),
         steps=(*(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps),
-        graphs=_graphs(incident, rule),
+        graphs=_graphs(incident, rule, state),
         is_about_network=rule is not None and rule.is_about_network,
         zone=zone,
     )
@@ -239,7 +240,8 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
         slow_ns = next((one.at_ns for one in incident.clues if one.cause == "slow_writes"), 0)
         about = "about" if is_complete else "at least"
-        parts.append((slow_ns, f"slow for {about} {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
+        slow = "slow or failing" if incident.has_failed_writes else "slow"
+        parts.append((slow_ns, f"{slow} for {about} {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
         verb = outage.verb if outage.shortest_ns else "perhaps paused"
         where = "" if outage.is_proved else " on the members that responded"
@@ -274,6 +276,8 @@ def _outage_note(outage: Outage, count: int, *, is_lasting: bool) -> str:
         return f"That was the longest of {count} interruptions."
     if outage.is_refused:
         return "The graph counts refused writes as commits."
+    if outage.is_unapplied and not outage.is_leaderless:
+        return "The graph counts writes that were committed, but waited to be applied."
     if not outage.is_leaderless or outage.had_leader:
         return ""
     return "The cluster had no leader." if outage.shortest_ns else "The election fell between two reports."
@@ -301,7 +305,9 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[Timeli
     elif later_ns is not None:
         marks += [TimelineMark(since_ns, "The first member was lost"), mark(later_ns, rule.begins)]
     elif rule.begins:
-        marks.append(mark(since_ns, rule.begins))
+        # The time of a loss is that of the last sign of life.
+        is_loss = rule.begins.startswith("{nodes}")
+        marks.append(mark(since_ns, rule.begins)._replace(more="after this time" * is_loss))
     last = []
     if rule.ends and over_ns is not None:
         is_plain = incident.is_planned or incident.times > 1
@@ -309,7 +315,8 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[Timeli
     marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()
     if outage is not None and outage.shortest_ns:
         where = "" if outage.is_proved else "on the members that responded"
-        for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, "Writes were possible again")):
+        again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
+        for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):
             if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > NOTICEABLE_S * NS for one in marks + last):
                 marks.append(TimelineMark(at_ns, what, where))
     return tuple(sorted([*marks[: MAX_MARKS - 1], *last], key=lambda one: one.at_ns))
@@ -360,7 +367,7 @@ def _source(message: Observation | None, state: ClusterState) -> str:
     return f"{what} of {(observer and observer.node) or message.observer}"
 
 
-def _graphs(incident: Incident, rule: Rule | None) -> tuple[str, ...]:
+def _graphs(incident: Incident, rule: Rule | None, state: ClusterState) -> tuple[str, ...]:
     """Return the graphs that the clues name, or else those of the rule. The last effect is on the commits."""
     keys = [one.graph for one in incident.clues if one.graph and one.cause == incident.cause]
     if rule is not None:
@@ -368,4 +375,5 @@ def _graphs(incident: Incident, rule: Rule | None) -> tuple[str, ...]:
         keys = [key for key in declared if key in keys] or declared
     if not keys and any(one.kind == ELECTED_CLUE for one in incident.clues):
         keys = ["term"]
-    return (*(key for key in keys if key != _COMMITS), _COMMITS)
+    left_out = {_COMMITS, *(_BETWEEN_MEMBERS if len(state.members) == 1 else ())}
+    return (*(key for key in keys if key not in left_out), _COMMITS)

@@ -242,11 +242,13 @@ class _Grouping:
 
 
 def _is_begin_seen(finding: Finding, since_ns: int, state: ClusterState) -> bool:
-    """Return whether the monitor watched the cluster before `since_ns`, for long enough to have found it earlier."""
+    """Return whether it began at `since_ns`: the monitor watched before that, and would have found it earlier."""
     first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=since_ns)
     watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
     if finding.since_ns is None:
-        return since_ns >= watched_ns + TOGETHER_NS
+        # A rule needs several reports to find a disturbance, so that it is older than its finding.
+        is_gradual = RULES[finding.cause].disturbs or finding.cause == "slow_writes"
+        return not is_gradual and since_ns >= watched_ns + TOGETHER_NS
     # A lost member is known to have taken part until then.
     is_loss = any(clue.kind == LOST_CLUE for clue in finding.clues)
     return since_ns > first_ns and (is_loss or not watched_ns - NS <= since_ns < watched_ns + _FOUND_NS)
@@ -351,6 +353,10 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
     is_guess = finding.is_probable and finding.level is Health.HEALTHY
     if finding.cause == incident.cause or (is_guess and is_stop_refuted(facts, incident)):
         return True
+    if RULES[finding.cause].refutes == incident.cause and not finding.is_probable:
+        return set(finding.nodes) <= set(incident.nodes) and not any(
+            one.cause == incident.cause for one in facts.state.health.findings
+        )
     if is_guess and incident.cause in RULES and RULES[incident.cause].disturbs:
         return False  # what was measured explains more
     if rank < old_rank:

@@ -33,8 +33,9 @@ class Scope(Enum):
 class Step(NamedTuple):
     """One step of advice. It must be safe even if the diagnosis is wrong.
 
-    All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}`, `{at}`, and `{pl}`
-    for a plural. A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
+    All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}`, `{at}`, `{pl}` for
+    a plural, and `{ends}` for the two sides of its links.
+    A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
     one of them. `{period}` is the options of journalctl for the time of the incident, `{other_id}` the id of a healthy
     follower. After `ON_HOST`, a command runs on the member's machine.
     """
@@ -98,6 +99,7 @@ class Rule:
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
     doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
     graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
+    refutes:    a cause of a lower rank that it replaces in an incident, unless it is only probable
     can_see:    whether the present reports of a member would show it. Without that, an incident is not resolved
     is_planned: it looks like maintenance: a calm line, without an alert
     disturbs:   writes that are slow or stopped while it lasts are its effect, however long it has lasted
@@ -120,6 +122,7 @@ class Rule:
     review: Sequence[Step] | None
     doubt: str = ""
     graphs: Sequence[Graph | str] = ()
+    refutes: str = ""
     can_see: Callable[[Facts, str], bool] = takes_part
     is_planned: bool = False
     disturbs: bool = False

@@ -24,6 +24,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
+_MIN_GAP_S: Final = 5.0
 CAPACITY: Final = 14_400
 """Samples that are kept per series: four hours at one per second."""
 _FIRST_CAPACITY: Final = 256
@@ -632,3 +633,15 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
     square = float(spread_s @ spread_s)
     slope = float(spread_s @ values) / square if square else 0.0
     return float(values[-1]) / -slope if slope < 0 else None
+
+
+def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
+    """Return the longest part of a time in which samples are missing between two others; 0 if none are.
+
+    times_s: sorted, in seconds since the epoch like the other two
+    """
+    steps_s = np.diff(times_s)
+    if not len(steps_s):
+        return 0.0
+    within_s = np.minimum(times_s[1:], until_s) - np.maximum(times_s[:-1], since_s)
+    return float(within_s[within_s > max(_MIN_GAP_S, 3 * float(np.median(steps_s)))].max(initial=0.0))

@@ -343,7 +343,7 @@ def _find_troubled(
 ) -> tuple[str, ...]:
     if leadership.leader is not None and is_starved(evidence, leadership.leader):
         return (leadership.leader,)
-    free = [node for node in active if node not in blocked]
+    free = [node for node in active if node not in blocked] or active
     if free and all(is_behind(evidence, node) or has_slow_syncs(evidence, node) for node in free):
         return tuple(free)
     outages = evidence.state.outages
@@ -378,9 +378,27 @@ def update_outages(
         if leadership.exists and outage.shortest_ns >= 2 * _STOPPED_NS and not outage.is_leaderless:
             outage = replace(outage, had_leader=True)
         outage = replace(outage, is_refused=outage.is_refused or verdict.is_refused)
-    else:
+        if leadership.leader and _has_backlog(evidence, leadership.leader):
+            outage = replace(outage, is_unapplied=True)
+    elif not _is_crawling(outage, evidence):
         outage = _end_outage(outage, evidence, leadership, verdict)
     return (*outages[1 - MAX_SPANS :], replace(outage, is_leaderless=outage.is_leaderless or is_leaderless))
+
+
+def _has_backlog(evidence: Evidence, node: str) -> bool:
+    status = evidence.status(node)
+    return status is not None and status.unapplied >= _MIN_BACKLOG
+
+
+def _is_crawling(outage: Outage, evidence: Evidence) -> bool:
+    """Return whether no member has applied more than the entry that blocked it, while many others still wait."""
+
+    def crawls(node: str) -> bool:
+        statuses = _statuses(evidence, node)
+        before = [one.applied_index or 0 for one in statuses if one.after_ns <= outage.lasted_ns]
+        return _has_backlog(evidence, node) and bool(before) and (statuses[-1].applied_index or 0) <= before[-1] + 1
+
+    return outage.is_unapplied and all(map(crawls, evidence.valid))
 
 
 def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:

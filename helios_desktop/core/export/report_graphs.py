@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.health import LOST
 from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.cluster.role_history import role_intervals
 from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import SeriesKey, SeriesStore
+from helios_desktop.core.cluster.series import SeriesKey, SeriesStore, longest_gap_s
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.model.formatting import Clock, amount_text, duration_text, latency_text
@@ -316,10 +316,15 @@ def graph(
     for line, y in zip(named, spread([one.y for one in named], _NAME_GAP), strict=True):
         line.y = y
     is_high = highs.max() > shown.high > scale.bottom
+    word = "peak"
+    if is_low and during is not None:
+        times_s = np.linspace(curves.span[0] / NS, curves.span[1] / NS, COLUMNS, endpoint=False)
+        has_gap = any(longest_gap_s(times_s[one.columns], during[0] / NS, during[1] / NS) for _, one in found)
+        word = "lowest seen" if has_gap else "lowest"
     return ReportGraph(
         shown.title,
         shown.text(float(since.min() if is_low else since.max())) if len(since) else "",
-        "lowest" if is_low else "peak",
+        word,
         f"usually {shown.text(float(np.median(before)))}" if len(before) else "",
         lines,
         [(scale.y(value), shown.text(value) if value else "0") for value in scale.ticks],

@@ -13,6 +13,7 @@ from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
+FAILED_CLUE: Final = "slow_writes:failed"
 _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
 """For the causes whose names do not fit after "probably"."""
 
@@ -28,6 +29,7 @@ class Outage(Struct, frozen=True, gc=False):
     is_begin_seen: False if it may have begun before `began_ns`, when the monitor could not see the cluster
     had_leader:    there was a leader for seconds of it, even if it ended with an election
     is_refused:    an alarm refused the writes. They are still committed to the log, but not applied
+    is_unapplied:  the leader had committed many entries that waited to be applied
     """
 
     began_ns: tuple[int, int]
@@ -38,12 +40,15 @@ class Outage(Struct, frozen=True, gc=False):
     is_begin_seen: bool = True
     had_leader: bool = False
     is_refused: bool = False
+    is_unapplied: bool = False
 
     @property
     def label(self) -> str:
-        """What was wrong, in a few words: `no leader`, `no writes` or `writes refused`."""
+        """What was wrong, in a few words: `no leader`, `no writes`, `writes refused` or `writes stuck`."""
         if self.is_refused:
             return "writes refused"
+        if self.is_unapplied and not self.is_leaderless:
+            return "writes stuck"
         return "no leader" if self.is_leaderless and not self.had_leader else "no writes"
 
     @property
@@ -147,7 +152,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     detail:       what was measured, such as `p99 WAL fsync 480 ms`; value: the number in it, if it has one
     times:        how often it came back soon after it seemed to be over, plus one
     back_ns:      while it is open: since when it has seemed to be over
-    is_begin_seen: False if it was found as soon as the monitor could see the cluster, so that it may be older
+    is_begin_seen: False if `since_ns` is only when it was first seen, so that it may be older
     slow_s, unknown_s: for how many seconds writes were slow, and for how many it is unknown whether they worked
     saw_outage:   writes were stopped while it lasted, also if that belongs to another incident
     clues:        what was observed, oldest first
@@ -195,12 +200,17 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return self.until_ns or self.back_ns
 
     @property
+    def has_failed_writes(self) -> bool:
+        """Whether writes were seen to fail while they were slow."""
+        return any(one.kind == FAILED_CLUE for one in self.clues)
+
+    @property
     def writes_text(self) -> str:
         """What it meant for writes apart from its own outage, as a sentence; "" if that is unknown."""
         if self.saw_outage and self.outage is None:
             return "Writes were stopped at times."
         if self.slow_s >= NOTICEABLE_S:
-            return "Writes were slow."
+            return "Writes were slow or failed." if self.has_failed_writes else "Writes were slow."
         is_proved = self.wrote and self.outage is None and self.unknown_s < NOTICEABLE_S and self.new_leader is None
         return "Writes continued." if is_proved else ""
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.series import Sampled
+from helios_desktop.core.cluster.series import Sampled, longest_gap_s
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.cluster.subscriptions import off_spans
 from helios_desktop.core.model.event import Gap
@@ -241,14 +241,19 @@ class GraphRow:
         since_s, until_s = self.data.studied
         sign, text = -1 if self.definition.is_low_bad else 1, self.definition.quantity.text
         found: list[tuple[float, float, str, float]] = []
+        unseen_s = 0.0
         for one in self.lines:
             times_s, values, _breaks_s = one.visible
             # A sample sums up the time before it.
             is_within = (times_s >= since_s) & (times_s <= until_s + POINTER_REACH_S)
             if is_within.any():
                 at = int(np.where(is_within, sign * values, -np.inf).argmax())
-                usual = next(part for part in (values[times_s < since_s], values[~is_within], values) if len(part))
-                found.append((sign * float(values[at]), float(times_s[at]), one.line.name, median(usual)))
+                before, after = values[times_s < since_s], values[times_s > until_s + POINTER_REACH_S]
+                # The first sample after that time can still sum up a part of it.
+                usual = before if len(before) else after[1:]
+                usual_value = median(usual) if len(usual) else math.nan
+                found.append((sign * float(values[at]), float(times_s[at]), one.line.name, usual_value))
+                unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, until_s))
         if not found:
             return None
         affected = self.data.affected
@@ -256,13 +261,19 @@ class GraphRow:
         if affected and name not in affected and name in self.data.state.members:
             name = ""
         value *= sign
+        if sign < 0 < value and unseen_s:
+            return GraphReading(detail=f"{age_text(round(unseen_s * NS))} without data")  # it may have been lower then
+        has_usual = not math.isnan(usual_value)
         if self.definition.is_stepped:
-            return GraphReading(text(value), f"from {text(usual_value)}" * (value != usual_value), name)
-        # A peak beside a usual value that is higher would read like a mistake.
-        is_milder = sign * value < sign * usual_value
+            return GraphReading(
+                text(value), f"from {text(usual_value)}" if has_usual and value != usual_value else "", name
+            )
+        detail = f"usually {text(usual_value)}" if has_usual else ""
+        if sign * value < sign * usual_value:
+            detail = "no drop" if sign < 0 else "no rise"  # a peak beside a higher usual value reads like a mistake
         return GraphReading(
             text(value),
-            f"{'above' if sign < 0 else 'below'} usual" if is_milder else f"usually {text(usual_value)}",
+            detail,
             name,
             is_high=value > self.definition.high,
             extreme="lowest" if sign < 0 else "peak",

@@ -30,6 +30,7 @@ from helios_desktop.qt.timeline.incidents import (
     Entry,
     JournalHistory,
     entry_duration_text,
+    explains_gap,
     gap_entries,
     incident_entries,
     line_count_text,
@@ -192,7 +193,8 @@ class IncidentModel(QAbstractItemModel):
             listed, self._past.ends_ns, state, known, replayed_ns=view.now_ns if is_replay else None
         )
         incidents = list(rows)
-        blind = [(span.since_ns, span.until_ns) for span in view.state.blind_spans]
+        spans = ((span.since_ns, span.until_ns) for span in view.state.blind_spans)
+        blind = [span for span in spans if not any(explains_gap(one, *span) for one in incidents)]
         self.total = len(incidents)
         self._periods = [*incidents, *gap_entries(listed, self._past, blind)]
         self._others = [*subscription_entries(listed), *self._start()]

@@ -192,6 +192,15 @@ def sentence_of_incident(incident: Incident) -> tuple[str, str]:
     return what.sentence, outage and as_sentence(outage)
 
 
+def explains_gap(entry: Entry, since_ns: int, until_ns: int | None) -> bool:
+    """Return whether the row says that no member ran in this time, so that there could be no data."""
+    incident, span_ns = entry.incident, entry.span_ns
+    if incident is None or span_ns is None or incident.cause != "stopped" or incident.is_probable:
+        return False
+    is_within = span_ns[0] <= since_ns and (until_ns or _NO_END) <= span_ns[1]
+    return is_within and incident.votes is not None and not incident.votes.left
+
+
 def gap_entries(
     listed: Iterable[tuple[int, Event]], past: JournalHistory, blind_spans: Iterable[tuple[int, int | None]]
 ) -> Iterator[Entry]:

@@ -182,3 +182,37 @@ def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None
 def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
     shrank = next(one for one in recorded_stories("force-new-cluster")[0].marks if "shrank" in one.what)
     assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns
+
+
+def lab_story(name: str) -> IncidentStory:
+    _truth, (incident,), state = lab_incidents(name)
+    return incident_story(incident, state, UTC)
+
+
+def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
+    story = lab_story("too-many-requests-on-a-busy-machine")
+    assert (story.title, story.incident.outages) == ("n1 was overloaded", 1)
+    assert "then slow or failing for" in story.impact.what
+    assert story.incident.writes_text == "Writes were slow or failed."
+    assert "Writes were possible again" not in story.text
+    assert story.incident.outage is not None
+    assert story.incident.outage.label == "writes stuck"
+    assert story.graphs == ("pending", "commit_rate")
+
+
+def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_out() -> None:
+    story = lab_story("slow-links")
+    assert story.marks[0][1:] == ("First seen;", "it may have begun earlier")
+    assert story.duration.startswith("for at least")
+    assert "between the members" in story.steps[0].what
+    assert story.impact.what.startswith("Slow for")
+
+
+def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
+    story = lab_story("single-killed")
+    assert story.marks[0][1:] == ("n1 stopped responding", "after this time")
+    assert "firewall" not in story.text
+
+
+def test_new_learner_is_called_a_learner() -> None:
+    assert "n4 added as a learner" in lab_story("learner-by-snapshot").why

@@ -63,7 +63,7 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     why = "The process of the leader probably ended, and the other members elected a new leader."
     assert page.one("p", class_="why").text == why
     assert section(page, "Impact on writes").one("b").text == "Perhaps paused for up to 5.7 s."
-    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding"
+    assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding after this time"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").one("code").text
     assert page.one("footer").text.startswith("Source: 3 gateways, 20 messages, 1 gap")
@@ -129,6 +129,11 @@ def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     assert disk.all("div", class_="level")[0].text == "1 s"
     colours = {one.text: one.attributes["style"].rpartition(":")[2] for one in disk.all("bdi", class_="line")}
     assert colours == {name: one.light for name, one in member_colours(["n1", "n2", "n3"]).items()}
+
+
+def test_lowest_value_is_only_the_lowest_seen_if_data_is_missing(tmp_path: Path) -> None:
+    page = report(record(tmp_path / "killed.helios", read_run(RECORDINGS / f"single-killed{SUFFIX}").product))
+    assert "lowest seen" in page.text
 
 
 def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> None:

@@ -17,6 +17,7 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle
@@ -24,7 +25,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
-from helios_desktop.qt.graphs.graph import GraphReading, GraphRow, IncidentFocus
+from helios_desktop.qt.graphs.graph import GraphReading, GraphRow, IncidentFocus, VisibleData
 from helios_desktop.qt.graphs.history import History, Period
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_axis import TimeScale
@@ -36,6 +37,7 @@ from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, view_of
 from tests.tools import pictures
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.tools.pictures import no_quorum
 
 NBSP = "\N{NO-BREAK SPACE}"
@@ -235,7 +237,30 @@ def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view:
     run(live, 30, p99_ms=3.0)
     view.show(live.monitor)
     graph(panel).update(panel.data._replace(studied=(START_S + 25, START_S + 40)))
-    assert reading(panel) == ("3 ms", "below usual")
+    assert reading(panel) == ("3 ms", "no rise")
+
+
+def test_value_of_the_studied_time_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 30)
+    view.show(live.monitor)
+    graph(panel).update(panel.data._replace(studied=(START_S - 60, START_S + 30)))
+    assert reading(panel) == ("4 ms", "")
+
+
+def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    projection = blank_projection(0)
+    for observation in read_run(RECORDINGS / f"single-killed{SUFFIX}").product:
+        projection.apply(observation)
+    state = projection.state
+    commits = GraphRow(next(one.definition for one in panel.graphs if one.definition.is_low_bad))
+    (incident,) = (*state.open_incidents, *state.recent_incidents)
+    scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
+    period = Period(scale.since_ns, scale.until_ns, state, projection.series, ())
+    studied = incident.since_ns / NS, (incident.over_ns or 0) / NS
+    commits.update(VisibleData([period], scale, state.now_ns, state, studied=studied))
+    assert commits.reading.value == ""
+    assert commits.reading.detail.endswith("s without data")
 
 
 def test_drag_selects_a_time_range_and_double_click_resets_it(
@@ -249,7 +274,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     assert view.is_paused
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == panel.visible_ns()[0]
-    assert reading(panel) == ("4 ms", "usually 4 ms")
+    assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
     assert not {label.text for label in panel.drawn[0].labels} & set(view.state.members), "no line stands out"
     QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
     assert panel.range.selected is None

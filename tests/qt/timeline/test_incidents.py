@@ -29,7 +29,7 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.incident import Incident, Outage, Votes
 from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.topics import Topic
@@ -257,6 +257,15 @@ def test_time_without_data_is_a_row(incidents: Incidents) -> None:
     assert incidents.rows[1] == "22:13:30, No data. The state of the cluster was not reported., 35\xa0s"
 
 
+def test_time_in_which_no_member_ran_is_one_row(incidents: Incidents) -> None:
+    incidents.source.state = ClusterState(blind_spans=(BlindSpan(START_NS + 10 * NS, START_NS + 45 * NS),))
+    event = incident(10, until_s=46)
+    assert isinstance(event.body, Incident)
+    body = replace(event.body, cause="stopped", is_probable=False, votes=Votes(0, 1, 1))
+    incidents.add(incident(10), replace(event, body=body))
+    assert len(incidents.rows) == 1
+
+
 def test_tab_into_the_incidents_does_not_pause_the_view(incidents: Incidents) -> None:
     incidents.add(incident(10, until_s=51), incident(100, "node2", until_s=104))
     panel, view = incidents.panel, incidents.panel.incident_list
@@ -340,7 +349,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
 
 def test_incident_without_events_lists_the_moments_of_its_story(timeline: Incidents) -> None:
     timeline.add(incident(10, until_s=51))
-    assert timeline.lines(0) == ["node1 lost contact", "node1 took part again"]
+    assert timeline.lines(0) == ["node1 lost contact after this time", "node1 took part again"]
     assert timeline.model.number_at(timeline.model.index(1, 0, timeline.model.index(0, 0))) == 0
 
 

@@ -7,6 +7,8 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.losses import PLANNED_NS, changes, is_awaited
 from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 
@@ -25,12 +27,24 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for kind in ("removed", "added"):
         found = changes(facts, kind, facts.now_ns - since_ns + NS)
         if names := sorted({one.node for one in found}):
-            phrases.append(f"{members_text(names)} {kind}")
+            are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
+            role = " as a learner" if len(names) == 1 else " as learners"
+            phrases.append(f"{members_text(names)} {kind}{role * are_learners}")
     text = "The member list was changed."
     if waiting:
         text = f"{waiting[0].node} takes no part yet."
     level = Health.DEGRADED if waiting else Health.HEALTHY
-    yield Finding(text=text, level=level, since_ns=since_ns, detail=", ".join(phrases))
+    clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text)]
+    for node in sorted({one.node for one in recent} & facts.evidence.valid.keys()):
+        if any(one.is_receiving_snapshot for one in facts.evidence.measurements(node)):
+            shown, report = f"{node} gets the data as a snapshot.", facts.evidence.valid[node].report
+            clues.append(Clue(kind="membership_change:snapshot", node=node, text=shown, message=report.measured))
+    yield Finding(text=text, level=level, since_ns=since_ns, detail=", ".join(phrases), clues=tuple(clues))
+
+
+def _was_learner(facts: Facts, node: str, since_ns: int) -> bool:
+    spans = facts.state.role_spans.get(node, ())
+    return any(span.role is Role.LEARNER and span.since_ns >= since_ns - _PAUSE_NS for span in spans)
 
 
 RULE = Rule(

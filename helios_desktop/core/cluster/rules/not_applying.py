@@ -21,6 +21,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
             continue
         if any(one.is_defragmenting or one.is_receiving_snapshot for one in facts.evidence.measurements(node)[-2:]):
             continue
+        behind = unchanged(report, lambda one: one.unapplied > 0)
+        if facts.incident(node, "overload") and behind[0].applied_index != status.applied_index:
+            continue  # it still advances, in long steps
         stuck = unchanged(report, lambda one: (one.applied_index, one.unapplied > 0))
         if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= _STUCK_NS:
             yield Finding(
@@ -63,7 +66,7 @@ RULE = Rule(
             ON_HOST + "journalctl -u {unit} {period}",
         ),
     ),
-    graphs=("lag",),
+    graphs=("pending", "lag"),
     can_see=_reports_status,
     disturbs=True,
 )

@@ -1,6 +1,7 @@
 """A member applies entries more slowly than they are committed, although its disk is fast."""
 
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
@@ -21,7 +22,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
         behind = unchanged(report, lambda one: one.unapplied > 0)
         # A member that applies nothing at all has another problem, and its first step after that only catches up.
         steps = len({one.applied_index for one in behind}) - 1
-        if is_behind(facts.evidence, node) and steps > bool(facts.incident(node, "not_applying")):
+        was_stuck = facts.incident(node, "not_applying") is not None
+        if is_behind(facts.evidence, node) and steps > was_stuck:
+            is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))
             waiting = max(one.unapplied for one in behind)
             yield Finding(
                 nodes=(node,),
@@ -30,6 +33,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 since_ns=behind[0].after_ns,
                 detail=f"{count_text(waiting)} behind",
                 value=waiting,
+                is_probable=was_stuck and is_shrinking,  # it may only be catching up
             )
 
 
@@ -38,8 +42,8 @@ RULE = Rule(
     condition=_find,
     rank=38,
     label="Overloaded",
-    active="{nodes} {is} overloaded",
-    resolved="{nodes} {was} overloaded{duration}",
+    active="{nodes} {is} {probably}overloaded",
+    resolved="{nodes} {was} {probably}overloaded{duration}",
     why="requests arrive faster than {who} can apply them",
     begins="Entries began to queue up",
     ends="The queue was gone",
@@ -68,6 +72,7 @@ RULE = Rule(
         ),
         "lag",
     ),
+    refutes="not_applying",
     can_see=is_measured,
     disturbs=True,
 )

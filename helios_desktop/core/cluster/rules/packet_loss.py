@@ -49,7 +49,7 @@ RULE = Rule(
     begins="Requests began to fail",
     ends="Requests worked again",
     advice=(
-        Step("Measure the packet loss between {host} and {peers}.", command="ping -c 50 -i 0.2 {host}"),
+        Step("Measure the packet loss between {ends}.", command="ping -c 50 -i 0.2 {host}"),
         Step("Look for errors and dropped packets on its network interface.", command=ON_HOST + "ip -s link"),
     ),
     review=(

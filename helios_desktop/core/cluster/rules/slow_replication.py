@@ -66,7 +66,7 @@ RULE = Rule(
         Step(
             "Check the disk{pl} of {nodes}.", "Each entry is written before it is confirmed.", ON_HOST + "iostat -x 1 5"
         ),
-        Step("Check the network between {host} and {peers}.", command="ping -c 20 {host}"),
+        Step("Check the network between {ends}.", command="ping -c 20 {host}"),
     ),
     review=(
         Step(

@@ -5,13 +5,18 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Writes
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.incident import FAILED_CLUE, Clue
 from helios_desktop.core.model.sentences import members_text
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     if facts.writes.writes is Writes.SLOW:
         nodes = tuple(sorted(facts.writes.troubled))
-        yield Finding(nodes=nodes, text=f"The writes of clients wait or fail on {members_text(nodes)}.")
+        text = f"The writes of clients wait or fail on {members_text(nodes)}."
+        clues = [Clue(kind="slow_writes", node=nodes[0] if len(nodes) == 1 else "", text=text)]
+        if any(one.failed for node in nodes for one in facts.evidence.measurements(node)[-1:]):
+            clues.append(Clue(kind=FAILED_CLUE))
+        yield Finding(nodes=nodes, text=text, clues=tuple(clues))
 
 
 RULE = Rule(

@@ -29,6 +29,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             level=Health.CRITICAL,
             since_ns=max(one.report.reported_ns for one in voters if one is not None) or None,
             is_probable=True,
+            clues=(Clue(kind="stopped", text="All members refuse connections."),),  # a restart can end the doubt
         )
         return
     for member in lost_members(facts):
@@ -93,7 +94,7 @@ RULE = Rule(
     advice=(
         Step("Start {nodes}.", command=ON_HOST + "systemctl start {unit}"),
         Step(
-            "Check the last lines of its log before {at},",
+            "Check the last lines of its log around {at},",
             "which show whether it was stopped or has crashed.",
             ON_HOST + "journalctl -u {unit} {period}",
         ),
@@ -105,7 +106,7 @@ RULE = Rule(
     doubt="If the process runs, a firewall rejects its connections.",
     review=(
         Step(
-            "Read the last lines of its log before {at},",
+            "Read the last lines of its log around {at},",
             "which show whether it was stopped or crashed.",
             ON_HOST + "journalctl -u {unit} {period}",
         ),
