@@ -123,7 +123,7 @@ async def _within_patience(holds: Callable[[], Awaitable[bool]]) -> bool:
 
 
 class ChaosSetup:
-    """Plays waves of faults. Its processes end with the namespace in which it runs.
+    """Plays waves of faults. 
 
     forgets: delete the notification logs before each start of a gateway, which must make rounds fail
     """
@@ -154,6 +154,9 @@ class ChaosSetup:
             for gateway in self._gateways:
                 gateway.kill()
                 shutil.copytree(gateway.disk, gateway.disk.with_name("last-data"))  # it vanishes with the namespace
+            if self._nats is not None:
+                self._nats.kill()
+            await asyncio.gather(*(cluster.close() for cluster in self._clusters.values()))
         ends_s = [*(began_s for _wave, began_s, _faults, _errors in played[1:]), float("inf")]
         return [
             self._result(wave, fault, began_s, end_s, errors)
