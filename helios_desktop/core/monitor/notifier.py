@@ -136,12 +136,14 @@ class Notifier:
         unresolved = {key: entry for key, entry in entries.items() if entry.resolved is None and self._sends(entry)}
         if channels and not settings.is_quiet(self._now()):
             known = {entry.key for entry in unresolved.values()}
+            back = (incident for incident in source.state.open_incidents if incident.back_ns is not None)
+            ending = {*alerts.cleared, *(("incident", incident.subject) for incident in back)}
             for alert in alerts.active.values():
                 if alert.key in known or not self._sends(alert):
                     continue
                 entry = notification_log.opened(entries, alert, source.config.name, environment_of(source))
                 # Another gateway can have sent its end a moment earlier than this one would.
-                is_sent = alert.key in alerts.cleared and any(other.has_ended(alert) for other in entries.values())
+                is_sent = alert.key in ending and any(other.has_ended(alert) for other in entries.values())
                 if settings.notifies(alert.kind, source.config.saved_id) and not is_sent:
                     unresolved[entry.active.id] = entry
         for key, entry in unresolved.items():
@@ -186,9 +188,14 @@ class Notifier:
         for channel, wake in self._wake.items():
             if self._due(channel):
                 wake.set()
+            elif not self._undelivered(channel):  # that another gateway sends now does not repair the channel
+                self._failures.pop(channel, None)
 
     def _due(self, channel: AlertChannel) -> dict[str, Notification]:
-        due = {key: one for key, entry in self._entries.items() if (one := entry.due(channel)) and self._sends(entry)}
+        return {key: one for key, one in self._undelivered(channel).items() if self._sends(self._entries[key])}
+
+    def _undelivered(self, channel: AlertChannel) -> dict[str, Notification]:
+        due = {key: one for key, entry in self._entries.items() if (one := entry.due(channel))}
         settings = self._settings()
         return due if due and channel in channels_of(settings) and not settings.is_quiet(self._now()) else {}
 
@@ -235,7 +242,6 @@ class Notifier:
                         await self._is_saved.wait()
             due = self._due(channel)
             if not due:
-                self._failures.pop(channel, None)
                 self._wake[channel].clear()
                 await self._wake[channel].wait()
                 continue

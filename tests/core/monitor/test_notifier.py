@@ -281,3 +281,28 @@ async def test_setting_the_clock_changes_neither_reminders_nor_the_duration(chat
     assert {body["id"] for body in ends} == {body["id"] for body in before} != set()
     for body in ends:
         assert 30 < (datetime.fromisoformat(body["until"]) - datetime.fromisoformat(body["since"])).total_seconds() < 99
+
+
+async def test_member_that_is_back_is_no_new_alert_if_another_gateway_sent_the_end_first(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(5)
+        await delivered(cluster, chat)
+        ((key, entry),) = cluster.notifier.shared_log.items()
+        cluster.notifier.merge({key: notification_log.ended(entry, "node3 was stopped.", cluster.now_ns)})
+        cluster.run(30)
+        assert statuses(await delivered(cluster, chat)) == ["resolved"]
+
+
+async def test_failure_lasts_until_some_gateway_has_delivered(chat: Chat) -> None:
+    chat.rejected = ""
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        await until(lambda: bool(cluster.notifier.problems))
+        cluster.is_sending = False
+        cluster.run(1, but=("node3",))
+        await until(lambda: not cluster.notifier._wake[AlertChannel.WEBHOOK].is_set())
+        assert cluster.notifier.problems
+        ((key, entry),) = cluster.notifier.shared_log.items()
+        cluster.notifier.merge({key: notification_log.with_delivery(entry, AlertChannel.WEBHOOK, entry.active)})
+        assert not cluster.notifier.problems

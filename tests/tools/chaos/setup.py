@@ -123,7 +123,7 @@ async def _within_patience(holds: Callable[[], Awaitable[bool]]) -> bool:
 
 
 class ChaosSetup:
-    """Plays waves of faults. 
+    """Plays waves of faults.
 
     forgets: delete the notification logs before each start of a gateway, which must make rounds fail
     """
