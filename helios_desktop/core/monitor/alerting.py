@@ -1,5 +1,6 @@
 """Finds the alerts of a cluster while it is monitored, and notifies the user as the settings say. Needs no window."""
 
+import socket
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
 from datetime import datetime
@@ -120,7 +121,8 @@ def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:
     status = source.recording
     if status is None or not status.problem:
         return ()
-    return (Condition("not_recording", "", f"Not recording: {status.problem}.", Severity.WARNING),)
+    host = socket.gethostname()  # several gateways can watch the cluster
+    return (Condition("not_recording", host, f"Not recording on {host}: {status.problem}.", Severity.WARNING),)
 
 
 @asynccontextmanager

@@ -2,6 +2,7 @@
 
 import errno
 import json
+import socket
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from datetime import datetime
@@ -200,7 +201,8 @@ async def test_each_of_several_gateways_reports_that_its_recording_failed(
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.is_sending = False
         cluster.run(20, but=("node3",))
-        assert [body["summary"] for body in await delivered(cluster, chat)] == ["Not recording: disk full."]
+        (body,) = await delivered(cluster, chat)
+        assert body["summary"] == f"Not recording on {socket.gethostname()}: disk full."
         assert cluster.notifier.shared_log == {}
 
 
