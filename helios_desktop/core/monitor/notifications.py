@@ -43,6 +43,8 @@ _REQUEST_TIMEOUT: Final = 408
 _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
 """Where a chat would find a mention, a channel or a link, as in `@all`, `[a](b)`, `https://` and `example.com`."""
+_NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
+"""A variable, as in a shell, or a URL. It can be a secret, and errors name the program."""
 _Time = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 _log = logging.getLogger(__name__)
@@ -289,6 +291,9 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
     except ValueError:
         raise DeliveryError("The command has an unclosed quote.", "Correct it in the settings.") from None
     program = arguments[0]
+    if _NOT_A_PROGRAM.match(program):
+        advice = "Put `env` before a variable. Set a URL as the webhook."
+        raise DeliveryError("The command does not begin with a program.", advice)
     environment = {f"HELIOS_{key.upper()}": "" if value is None else str(value) for key, value in record.items()}
     try:
         if found := shutil.which(program):
@@ -310,8 +315,9 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
     try:
         with closing(transport):  # kills the command if it still runs
             stdin = cast("asyncio.WriteTransport", transport.get_pipe_transport(0))
-            stdin.write(msgspec.json.encode(record))
-            stdin.close()
+            if not stdin.is_closing():  # a quick command has exited already, and then uvloop refuses to write
+                stdin.write(msgspec.json.encode(record))
+                stdin.close()
             async with asyncio.timeout(COMMAND_TIMEOUT_S):
                 await process.has_exited.wait()
             with suppress(TimeoutError):

@@ -201,6 +201,25 @@ async def test_command_that_cannot_run_fails_with_the_reason(command: str, reaso
     assert (result.outcome, reason in result.text) == (Outcome.FAILED, True)
 
 
+def test_command_that_exits_before_it_gets_its_input_succeeds_with_uvloop(monkeypatch: pytest.MonkeyPatch) -> None:
+    with asyncio.Runner(loop_factory=pytest.importorskip("uvloop").new_event_loop) as runner:
+        start = runner.get_loop().subprocess_exec
+
+        async def start_slowly(*arguments: Any, **options: Any) -> Any:
+            transport, process = await start(*arguments, **options)
+            await process.has_exited.wait()
+            return transport, process
+
+        monkeypatch.setattr(runner.get_loop(), "subprocess_exec", start_slowly)
+        assert runner.run(result_of_test(AlertSettings(command="true"))).text == "true exited with code 0."
+
+
+@pytest.mark.parametrize("command", [f"TOKEN={KEY} page", f"https://chat.example/{KEY}"])
+async def test_secret_in_place_of_the_program_is_not_repeated(command: str) -> None:
+    result = await result_of_test(AlertSettings(command=command))
+    assert result.text == "The command does not begin with a program."
+
+
 async def test_command_needs_no_disk_space(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tempfile, "tempdir", "no-such-folder")
     result = await result_of_test(AlertSettings(command=python("import json, sys; json.load(sys.stdin)")))
