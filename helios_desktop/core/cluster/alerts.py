@@ -86,11 +86,13 @@ def _explains_silence(state: ClusterState, node: str) -> bool:
 
 def _open_incidents(state: ClusterState) -> Iterator[Condition]:
     health = state.health
+    # After an incident's sentence, "No writes for 14 s" would read like an outage.
+    writes_text = "The cluster has a leader, and is idle." if health.writes is Writes.IDLE else health.writes_text
     for incident in state.open_incidents:
         if incident.severity <= Severity.NOTICE:
             continue
-        is_complete = health.writes is Writes.WORKING or health.writes_text == incident.sentence
-        text = incident.sentence if is_complete else f"{incident.sentence} {health.writes_text}"
+        is_complete = health.writes is Writes.WORKING or writes_text == incident.sentence
+        text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
         is_ending = incident.back_ns is not None
         yield Condition("incident", incident.subject, text, incident.severity, incident.since_ns, is_ending)
 

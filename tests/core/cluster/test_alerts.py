@@ -191,6 +191,16 @@ def test_incident_that_says_only_that_writes_are_stopped_says_it_once() -> None:
     assert [one.text for one in find_conditions(replace(state, health=health)).conditions] == [incident.sentence]
 
 
+def test_alert_of_an_idle_cluster_does_not_read_like_an_outage() -> None:
+    cluster = ClusterWithAlerts()
+    cluster.scene.frame("node3", "error", STOPPED)
+    cluster.wait(10, but=("node3",))
+    state = cluster.scene.state
+    health = replace(state.health, writes=Writes.IDLE, writes_text="No writes for 14 s.")
+    (condition,) = find_conditions(replace(state, health=health)).conditions
+    assert condition.text == "node3 is stopped. The cluster has a leader, and is idle."
+
+
 def test_lost_quorum_is_one_critical_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
