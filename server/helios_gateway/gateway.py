@@ -215,6 +215,7 @@ class Gateway:
     def __init__(self, clusters: Mapping[str, ClusterBackend], options: GatewayOptions) -> None:
         """`clusters` maps names to clusters. Each name is a path prefix; the first cluster is the default one."""
         now_ns = options.now_ns
+        self.clusters = clusters
         self.cluster = next(iter(clusters.values()))
         self.metrics = Metrics()
         self._options = options

@@ -30,7 +30,7 @@ from helios_gateway.config.schema import Config, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.heartbeat import send_heartbeats
 from helios_gateway.recorder.isolation import isolate_blocking_calls
-from helios_gateway.recorder.observed_cluster import SourceError, open_clusters, reload_alert_settings
+from helios_gateway.recorder.observed_cluster import SourceError, heartbeat_url, open_clusters, reload_alert_settings
 
 _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
@@ -176,9 +176,7 @@ class GatewayService:
 
     def _background(self) -> Iterator[Coroutine[Any, Any, Any]]:
         yield self._report_status()
-        # A simulation must not keep the dead man's switch of this user's real gateway quiet.
-        if self._gateway.health.readiness():
-            yield send_heartbeats(SettingsFile(), self._gateway.health.is_ready)
+        yield send_heartbeats(lambda: heartbeat_url(self._gateway.clusters.values()), self._gateway.health.is_ready)
         if self._certificates is not None:
             yield self._certificates.watch()
         if self._notifier.watchdog_s is not None:

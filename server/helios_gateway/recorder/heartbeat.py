@@ -5,35 +5,30 @@ import logging
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.notifications import DeliveryError, send_heartbeat
-from helios_desktop.core.system.threads import in_thread
 
 PERIOD_S: Final = 60
 RETRY_S: Final = 10
-"""After a failure, and while no URL is set."""
 
 _log = logging.getLogger(__name__)
 
 
 async def send_heartbeats(
-    settings: SettingsFile, is_ready: Callable[[], bool], sleep: Callable[[float], Awaitable[object]] = asyncio.sleep
+    url: Callable[[], str], is_ready: Callable[[], bool], sleep: Callable[[float], Awaitable[object]] = asyncio.sleep
 ) -> None:
-    """Send a heartbeat as soon as the gateway becomes ready, and periodically while it is. Runs until cancelled."""
+    """Send a heartbeat as soon as the gateway is ready and has a URL, and then periodically. Runs until cancelled."""
     wait_s, failure = 0, ""
     while True:
-        if not is_ready():
+        if not (url() and is_ready()):
             wait_s = 0
         elif wait_s <= 0:
-            wait_s = RETRY_S
-            if url := (await in_thread(settings.read))[0].alerts.heartbeat:
-                try:
-                    await send_heartbeat(url)
-                except DeliveryError as error:
-                    if str(error) != failure:
-                        _log.warning("the heartbeat was not delivered, and is retried: %s %s", error, error.advice)
-                    failure = str(error)
-                else:
-                    wait_s, failure = PERIOD_S, ""
+            try:
+                await send_heartbeat(url())
+            except DeliveryError as error:
+                if str(error) != failure:
+                    _log.warning("the heartbeat was not delivered, and is retried: %s %s", error, error.advice)
+                wait_s, failure = RETRY_S, str(error)
+            else:
+                wait_s, failure = PERIOD_S, ""
         await sleep(1)
         wait_s -= 1

@@ -130,6 +130,14 @@ def reload_alert_settings(clusters: Iterable[ClusterBackend], file: SettingsFile
         cluster.use_alert_settings(settings.alerts)
 
 
+def heartbeat_url(clusters: Iterable[ClusterBackend]) -> str:
+    """Return the URL in the alert settings that are in use; "" for none.
+
+    Neither a simulation nor a webhook that is only in the file yet must keep the dead man's switch quiet.
+    """
+    return next((one.alert_settings.heartbeat for one in clusters if isinstance(one, ObservedCluster)), "")
+
+
 def _simulated(settings: ClusterSettings) -> WatchedSimulation:
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
     simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults)

@@ -148,6 +148,8 @@ async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_jour
         await other.open()
         async with switch.server, in_background(service.run(lambda: None), "service"):
             SettingsFile().put(("alerts", "heartbeat"), switch.url)
+            await until(lambda: gateway.cluster.overview() is not None)
+            observed_cluster.reload_alert_settings([gateway.cluster], SettingsFile())
             try:
                 while not (await systemd.result())[0].startswith("STATUS=orders: Not recording: Another process"):
                     pass

@@ -3,28 +3,25 @@
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import suppress
-from pathlib import Path
 
 import pytest
 from aiohttp import web
 
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.notifications import send_test
 from helios_gateway.recorder.heartbeat import send_heartbeats
 from tests.core.monitor.test_notifications import KEY, Chat
 
 
 @pytest.fixture
-async def switch(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Chat]:
+async def switch(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Chat]:
     monkeypatch.setenv("no_proxy", "*")
     switch = Chat()
     async with switch.server:
-        SettingsFile(tmp_path).put(("alerts", "heartbeat"), switch.url)
         yield switch
 
 
-async def seconds_with_heartbeat(switch: Chat, folder: Path, is_ready: Callable[[int], bool], end: int) -> list[int]:
+async def seconds_with_heartbeat(switch: Chat, is_ready: Callable[[int], bool], end: int) -> list[int]:
     now, seconds = 0, list[int]()
 
     async def sleep(_seconds: float) -> None:
@@ -35,20 +32,20 @@ async def seconds_with_heartbeat(switch: Chat, folder: Path, is_ready: Callable[
             raise asyncio.CancelledError
 
     with suppress(asyncio.CancelledError):
-        await send_heartbeats(SettingsFile(folder), lambda: is_ready(now), sleep)
+        await send_heartbeats(lambda: switch.url, lambda: is_ready(now), sleep)
     return seconds
 
 
-async def test_heartbeat_is_sent_only_while_ready_and_at_once_when_that_begins(switch: Chat, tmp_path: Path) -> None:
-    seconds = await seconds_with_heartbeat(switch, tmp_path, lambda now: 5 <= now < 70 or 75 <= now < 80, 300)
+async def test_heartbeat_is_sent_only_while_ready_and_at_once_when_that_begins(switch: Chat) -> None:
+    seconds = await seconds_with_heartbeat(switch, lambda now: 5 <= now < 70 or 75 <= now < 80, 300)
     assert seconds == [5, 65, 75]
 
 
 async def test_failed_heartbeat_is_retried_and_logged_once_without_its_url(
-    switch: Chat, tmp_path: Path, caplog: pytest.LogCaptureFixture
+    switch: Chat, caplog: pytest.LogCaptureFixture
 ) -> None:
     switch.responses.extend(web.Response(status=503) for _ in range(2))
-    assert await seconds_with_heartbeat(switch, tmp_path, lambda _now: True, 100) == [0, 10, 20, 80]
+    assert await seconds_with_heartbeat(switch, lambda _now: True, 100) == [0, 10, 20, 80]
     (logged,) = (record.getMessage() for record in caplog.records if record.name.startswith("helios"))
     assert "503" in logged
     assert KEY not in logged

@@ -599,3 +599,12 @@ def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Pat
         file.path.write_text(text)
         observed_cluster.reload_alert_settings([cluster], file)
         assert cluster.alert_settings.webhook == "https://new.example/"
+
+
+def test_heartbeat_begins_only_with_the_reload_that_applies_the_webhook(tmp_path: Path) -> None:
+    file = SettingsFile(tmp_path)
+    cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)
+    file.path.write_text('[alerts]\nwebhook = "https://chat.example/"\nheartbeat = "https://switch.example/"\n')
+    assert not observed_cluster.heartbeat_url([cluster])
+    observed_cluster.reload_alert_settings([cluster], file)
+    assert observed_cluster.heartbeat_url([cluster]) == "https://switch.example/"
