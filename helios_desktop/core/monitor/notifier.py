@@ -43,6 +43,8 @@ from helios_desktop.core.system.threads import in_thread
 
 UNSEEN_END_CHECKS: Final = 15
 """For how many checks the alert of an earlier run must seem over. Some rules need that long to find its cause again."""
+STANDBY_CHECKS: Final = 30
+"""For how many checks a notification is left to the gateway that sends. That one may lack the channel, or a route."""
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
 """Alerts about this process, which no other gateway can send or resolve."""
 _SAVE_WAIT_S: Final = 2.0
@@ -81,7 +83,8 @@ class Notifier:
 
         settings:   is called for each attempt, so that changes take effect immediately
         path:       the file of the log; None keeps it in memory
-        is_sending: false while another gateway sends the alerts of the cluster. Then only `OWN_KINDS` are sent
+        is_sending: false while another gateway sends the alerts of the cluster. Then `OWN_KINDS` are sent, and
+                    what is still due after `STANDBY_CHECKS`
         """
         self._settings = settings
         self._path = path
@@ -90,6 +93,7 @@ class Notifier:
         self._sleep = sleep
         self._entries = {} if path is None else _read(path)
         self._checks_over = Counter[str]()
+        self._checks_due = Counter[tuple[str, AlertChannel]]()
         self._failures: dict[AlertChannel, str] = {}
         self._wake = {channel: asyncio.Event() for channel in AlertChannel}
         self._is_changed, self._is_saved = asyncio.Event(), asyncio.Event()
@@ -133,25 +137,28 @@ class Notifier:
         if channels and not self._has_file:
             self._has_file = True
             self._is_changed.set()  # reserves the space
-        unresolved = {key: entry for key, entry in entries.items() if entry.resolved is None and self._sends(entry)}
+        unresolved = {key: entry for key, entry in entries.items() if entry.resolved is None}
         if channels and not settings.is_quiet(self._now()):
             known = {entry.key for entry in unresolved.values()}
             back = (incident for incident in source.state.open_incidents if incident.back_ns is not None)
             ending = {*alerts.cleared, *(("incident", incident.subject) for incident in back)}
             for alert in alerts.active.values():
-                if alert.key in known or not self._sends(alert):
+                if alert.key in known:
                     continue
                 entry = notification_log.opened(entries, alert, source.config.name, environment_of(source))
-                # Another gateway can have sent its end a moment earlier than this one would.
-                is_sent = alert.key in ending and any(other.has_ended(alert) for other in entries.values())
+                # Another gateway can have sent its end earlier than this one would, which may be replaying the stream.
+                may_be_behind = alert.key in ending or not self._sends(alert)
+                is_sent = may_be_behind and any(other.has_ended(alert) for other in entries.values())
                 if settings.notifies(alert.kind, source.config.saved_id) and not is_sent:
                     unresolved[entry.active.id] = entry
         for key, entry in unresolved.items():
             if (active := alerts.active.get(entry.key)) is not None:
                 self._checks_over.pop(key, None)
                 entries[key] = notification_log.continued(entry, active, channels, alerts.checked_ns)
-            else:
+            elif self._sends(entry):
                 entries[key] = self._ended(key, entry, source.state, alerts, changed)
+        due = ((key, channel) for key, entry in entries.items() for channel in channels if entry.due(channel))
+        self._checks_due = Counter({one: self._checks_due[one] + 1 for one in due})
         self._replace(entries)
 
     def _ended(
@@ -192,7 +199,11 @@ class Notifier:
                 self._failures.pop(channel, None)
 
     def _due(self, channel: AlertChannel) -> dict[str, Notification]:
-        return {key: one for key, one in self._undelivered(channel).items() if self._sends(self._entries[key])}
+        return {
+            key: one
+            for key, one in self._undelivered(channel).items()
+            if self._sends(self._entries[key]) or self._checks_due[key, channel] > STANDBY_CHECKS
+        }
 
     def _undelivered(self, channel: AlertChannel) -> dict[str, Notification]:
         due = {key: one for key, entry in self._entries.items() if (one := entry.due(channel))}

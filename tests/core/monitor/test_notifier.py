@@ -184,14 +184,39 @@ async def test_gateway_that_takes_over_sends_only_what_is_missing(chat: Chat, *,
     async with running(AlertSettings(webhook=chat.url)) as second:
         second.is_sending = False
         second.notifier.merge(first.notifier.shared_log)
-        second.run(20, but=("node3",))
-        second.run(20)
+        second.run(10, but=("node3",))
+        second.run(15)
         assert await delivered(second, chat) == []
         second.is_sending = True
         second.run(1)
         bodies = await delivered(second, chat)
     assert statuses(bodies) == ["active", "resolved"][was_delivered:]
     assert {body["id"] for body in bodies} == set(first.notifier.shared_log)
+
+
+@pytest.mark.parametrize("webhook", ["", "http://127.0.0.1:1/"], ids=["not set", "unreachable"])
+async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat: Chat, webhook: str) -> None:
+    async with running(AlertSettings(webhook=webhook)) as first, running(AlertSettings(webhook=chat.url)) as second:
+        second.is_sending = False
+        bodies = []
+        for stopped, expected in ((("node3",), []), ((), ["active", "resolved"]), ((), ["active", "resolved"])):
+            for one, other in ((second, first), (first, second)) * 4:
+                one.run(5, but=stopped)
+                other.notifier.merge(one.notifier.shared_log)
+            bodies += await delivered(second, chat)
+            assert statuses(bodies) == expected
+    assert len({body["id"] for body in bodies}) == 1
+
+
+async def test_gateway_that_replays_an_alert_that_has_ended_does_not_send_it_again(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as first, running(AlertSettings(webhook=chat.url)) as second:
+        first.run(60, but=("node3",))
+        first.run(20)
+        await delivered(first, chat)
+        second.is_sending = False
+        second.notifier.merge(first.notifier.shared_log)
+        second.run(60, but=("node3",))
+        assert await delivered(second, chat) == []
 
 
 async def test_each_of_several_gateways_reports_that_its_recording_failed(
@@ -203,7 +228,7 @@ async def test_each_of_several_gateways_reports_that_its_recording_failed(
         cluster.run(20, but=("node3",))
         (body,) = await delivered(cluster, chat)
         assert body["summary"] == f"Not recording on {socket.gethostname()}: disk full."
-        assert cluster.notifier.shared_log == {}
+        assert [entry.kind for entry in cluster.notifier.shared_log.values()] == ["incident"]
 
 
 async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
@@ -258,12 +283,12 @@ async def test_earlier_end_does_not_resolve_the_alert_of_a_gateway_whose_clock_i
     async with running(AlertSettings(webhook=chat.url)) as behind, running(AlertSettings(webhook=chat.url)) as ahead:
         behind.run(20, but=("node3",))
         await delivered(behind, chat)
-        ahead.is_sending = False
+        ahead.settings = AlertSettings()
         ahead.run(20, but=("node3",))
         ahead.run(90)
         ahead.run(2, but=("node3",))
         ahead.notifier.merge(behind.notifier.shared_log)
-        ahead.is_sending = True
+        ahead.settings = behind.settings
         ahead.run(20, but=("node3",))
         assert await delivered(ahead, chat) == []
 
