@@ -11,6 +11,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import Health, Reachability, Writes
+from helios_desktop.core.cluster.rule import Scope
+from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
 from helios_desktop.core.model.event import Event
@@ -70,13 +72,25 @@ def seems_over(key: AlertKey, state: ClusterState) -> bool:
         if subject in state.observers:
             return is_reporting(state.observers[subject])
         return any(map(is_reporting, state.observers.values()))
-    incidents = [incident for incident in state.open_incidents if incident.severity > Severity.NOTICE]
+    # A condition, such as a certificate that expires, can last for weeks, and is never the same trouble as another one.
+    incidents = [
+        incident
+        for incident in state.open_incidents
+        if incident.severity > Severity.NOTICE
+        and (incident.subject == subject or _scope(incident.cause) is not Scope.CONDITION)
+    ]
     member = state.health.members.get(subject)
     if state.health.level in {Health.UNKNOWN, Health.CRITICAL}:
         return False
     if member is None:
-        return not incidents
+        # The quorum can be back long before the last member is.
+        can_write = state.health.writes in {Writes.WORKING, Writes.IDLE}
+        return not incidents or (can_write and _scope(subject) is Scope.EFFECT)
     return member.reachability is Reachability.REACHABLE and not any(subject in one.nodes for one in incidents)
+
+
+def _scope(cause: str) -> Scope | None:
+    return RULES[cause].scope if cause in RULES else None
 
 
 def _explains_silence(state: ClusterState, node: str) -> bool:
@@ -87,7 +101,7 @@ def _explains_silence(state: ClusterState, node: str) -> bool:
 def _open_incidents(state: ClusterState) -> Iterator[Condition]:
     health = state.health
     # After an incident's sentence, "No writes for 14 s" would read like an outage.
-    writes_text = "The cluster has a leader, and is idle." if health.writes is Writes.IDLE else health.writes_text
+    writes_text = "The cluster has a leader, and seems idle." if health.writes is Writes.IDLE else health.writes_text
     for incident in state.open_incidents:
         if incident.severity <= Severity.NOTICE:
             continue

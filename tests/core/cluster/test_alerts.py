@@ -4,10 +4,11 @@ from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.alerts import Alerts, ConditionReport, check_alerts, find_conditions
+from helios_desktop.core.cluster.alerts import Alerts, ConditionReport, check_alerts, find_conditions, seems_over
 from helios_desktop.core.cluster.health import Writes
 from helios_desktop.core.model.alert import Alert, AlertKey, AlertKind, Condition
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
 from tests.core.cluster.scene import NS, STOPPED, three_live
 from tests.examples import examples
 
@@ -191,14 +192,23 @@ def test_incident_that_says_only_that_writes_are_stopped_says_it_once() -> None:
     assert [one.text for one in find_conditions(replace(state, health=health)).conditions] == [incident.sentence]
 
 
-def test_alert_of_an_idle_cluster_does_not_read_like_an_outage() -> None:
+def test_lost_quorum_of_an_earlier_run_seems_over_while_one_member_is_still_down() -> None:
     cluster = ClusterWithAlerts()
     cluster.scene.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node3",))
     state = cluster.scene.state
-    health = replace(state.health, writes=Writes.IDLE, writes_text="No writes for 14 s.")
-    (condition,) = find_conditions(replace(state, health=health)).conditions
-    assert condition.text == "node3 is stopped. The cluster has a leader, and is idle."
+    for writes, is_over in ((Writes.WORKING, True), (Writes.IDLE, True), (Writes.UNKNOWN, False)):
+        state = replace(state, health=replace(state.health, writes=writes))
+        assert seems_over(("incident", "no_quorum_seen"), state) is is_over
+
+
+def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -> None:
+    cluster = ClusterWithAlerts()
+    cluster.wait(10)
+    expiring = Incident(subject="certificate", cause="certificate", nodes=("node3",), since_ns=0, phrases=("", ""))
+    state = replace(cluster.scene.state, open_incidents=(expiring,))
+    assert seems_over(("incident", "node3"), state)
+    assert not seems_over(("incident", "certificate"), state)
 
 
 def test_lost_quorum_is_one_critical_alert() -> None:

@@ -37,7 +37,7 @@ def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
     scene.wait(1)
     condition = found(scene)["incident"]
     assert (condition.subject, condition.severity) == ("node3", Severity.WARNING)
-    assert condition.text == f"node3 is stopped. {scene.state.health.writes_text}"
+    assert condition.text == "node3 is stopped. The cluster has a leader, and seems idle."
     assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
 
 
