@@ -165,12 +165,19 @@ class _Grouping:
     def _continues(self, incident: Incident, finding: Finding) -> bool:
         """Return whether the finding can belong to an incident whose cause is over: as its return, or its aftermath."""
         over_ns = incident.until_ns or incident.back_ns
-        if over_ns is None or incident.cause == finding.cause or incident.cause not in RULES:
+        if over_ns is None or incident.cause not in RULES:
             return True
         old, new = RULES[incident.cause], RULES[finding.cause]
         if old.scope is Scope.EFFECT or new.rank < _SERIES_RANK or (old.disturbs and new.disturbs):
             return True
-        is_lost = any(self._facts.members[node].is_lost for node in finding.nodes if node in self._facts.members)
+        lost = {node for node, member in self._facts.members.items() if member.is_lost}
+        is_lost = not lost.isdisjoint(finding.nodes)
+        if is_lost and incident.until_ns is not None and not old.disturbs:
+            # Its sentence must be true again: about all its members, and with its cause.
+            may_be_same = old is new or (new.rank >= _UNEXPLAINED_RANK and incident.ending is not Ending.RESTARTED)
+            return lost.issuperset(incident.nodes) and (may_be_same or old.rank >= _UNEXPLAINED_RANK)
+        if old is new:
+            return True
         if is_lost:
             return not old.disturbs or self._facts.now_ns - over_ns <= TOGETHER_NS
         return incident.until_ns is None and self._facts.now_ns - over_ns <= _EFFECT_NS

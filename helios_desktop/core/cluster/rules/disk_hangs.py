@@ -23,7 +23,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return  # a member whose connections are blocked sends and syncs nothing either
     for node, report in measured_members(facts):
         still = standstill(facts, report)
-        if covers(still) and _has_work(facts, node, report, still) and not facts.evidence.is_cut_off(node):
+        is_seen = len(still) > 1 and covers(still)  # one alone can cover a time in which the process was frozen
+        if is_seen and _has_work(facts, node, report, still) and not facts.evidence.is_cut_off(node):
             yield Finding(
                 nodes=(node,),
                 text=f"{node} runs and has work, but writes nothing to its disk.",

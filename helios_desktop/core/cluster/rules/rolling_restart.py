@@ -6,9 +6,17 @@ from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
-from helios_desktop.core.cluster.losses import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, JUST_NOW_NS, PLANNED_NS, changes
+from helios_desktop.core.cluster.losses import (
+    CRASH_LOOP_NS,
+    CRASH_LOOP_RESTARTS,
+    JUST_NOW_NS,
+    PLANNED_NS,
+    changes,
+    is_silent,
+)
 from helios_desktop.core.cluster.rule import Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
+from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.timestamps import NS
 
 _PAUSE_NS: Final = 120 * NS
@@ -26,6 +34,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         down_ns = lost[0].since_ns or facts.now_ns
         if lost[0].reachability is Reachability.PARTITIONED or facts.now_ns - down_ns > PLANNED_NS:
             return
+        if _is_only_silent(facts, lost[0].id):
+            return
         restarts.append(MemberChange("restarted", lost[0].id, down_ns, facts.now_ns))
     elif not is_just_restarted:
         return
@@ -41,6 +51,16 @@ def _find(facts: Facts) -> Iterator[Finding]:
         text = "One member after the other is restarted, which looks like maintenance."
         level = Health.DEGRADED if lost else Health.HEALTHY
         yield Finding(nodes=nodes, text=text, level=level, since_ns=series[-1].after_ns)
+
+
+def _is_only_silent(facts: Facts, node: str) -> bool:
+    """Return whether the member never closed its connections, as a process does that is stopped for a restart."""
+    observer = facts.evidence.observers.get(node)
+    if observer is None or not observer.capabilities.is_own_process:
+        return False
+    # While it starts, it can accept connections without responding.
+    was_closed = facts.incident(node, "rolling_restart") or facts.incident(node, "stopped")
+    return was_closed is None and (observer.phase in RECEIVING or is_silent(observer, facts.now_ns))
 
 
 def _started_ns(facts: Facts, restart: MemberChange) -> int:

@@ -1,0 +1,34 @@
+"""A fault that comes soon after another one is not mistaken for it. The recordings are of a real, idle etcd."""
+
+import lzma
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Observation
+
+
+@pytest.mark.parametrize(
+    ("name", "killed", "frozen"),
+    [
+        ("follower_killed_then_another_frozen", ("n1",), ("n2",)),
+        ("leader_killed_then_two_frozen", ("n3",), ("n1", "n2")),
+        ("two_killed_then_two_frozen", ("n1", "n3"), ("n2", "n3")),
+    ],
+)
+def test_freeze_after_a_restart_is_an_incident_of_its_own(
+    name: str, killed: tuple[str, ...], frozen: tuple[str, ...]
+) -> None:
+    data = lzma.decompress((Path(__file__).with_name("real_faults") / f"{name}.json.xz").read_bytes())
+    state, resolved = ClusterState(), []
+    for observation in msgspec.json.decode(data, type=list[Observation]):
+        state, events = fold(state, observation)
+        resolved += [one.body for one in events if isinstance(one.body, Incident) and one.body.until_ns is not None]
+        assert not {"rolling_restart", "disk_hangs"} & {finding.cause for finding in state.health.findings}
+    assert [(one.cause, one.nodes) for one in resolved] == [("stopped", killed), ("frozen", frozen)]
+    assert all(one.severity >= Severity.WARNING for one in resolved)
