@@ -108,7 +108,9 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         is_complete = health.writes is Writes.WORKING or writes_text == incident.sentence
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
         is_ending = incident.back_ns is not None
-        yield Condition("incident", incident.subject, text, incident.severity, incident.since_ns, is_ending)
+        yield Condition(
+            "incident", incident.subject, text, incident.severity, incident.since_ns, is_ending, incident.nodes
+        )
 
 
 def _ended_incidents(state: ClusterState, events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
@@ -208,7 +210,7 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
         condition = conditions.pop(key, None)
         if condition is not None:
             times = alert.times + (key in alerts.cleared)
-            active[key] = replace(alert, text=condition.text, after_ns=now_ns, times=times)
+            active[key] = replace(alert, text=condition.text, nodes=condition.nodes, after_ns=now_ns, times=times)
             if condition.severity > alert.severity and has_lasted(key):
                 active[key] = replace(active[key], severity=condition.severity)
                 changed.append(active[key])
@@ -251,4 +253,5 @@ def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, bef
         since_ns=seen_ns if condition.since_ns is None else min(condition.since_ns, seen_ns),
         after_ns=now_ns,
         times=1 if before is None else before.times + 1,
+        nodes=condition.nodes,
     )

@@ -19,6 +19,7 @@ class Condition(Struct, frozen=True, gc=False):
     text:     one or two sentences
     since_ns: since when it has been so, if that is known
     is_ending: it seems to be over, so that an alert continues, but none begins
+    nodes:    the members that `text` is about
     """
 
     kind: AlertKind
@@ -27,6 +28,7 @@ class Condition(Struct, frozen=True, gc=False):
     severity: Severity
     since_ns: int | None = None
     is_ending: bool = False
+    nodes: tuple[str, ...] = ()
 
     @property
     def key(self) -> AlertKey:
@@ -43,6 +45,7 @@ class Alert(Struct, frozen=True, gc=False):
     until_ns: when it was resolved; None while it is active
     after_ns: it was resolved after this time and until `until_ns`
     times:    how often the condition was true, if it came back soon
+    nodes:    the members that `text` is about
     """
 
     number: int
@@ -54,6 +57,7 @@ class Alert(Struct, frozen=True, gc=False):
     after_ns: int
     until_ns: int | None = None
     times: int = 1
+    nodes: tuple[str, ...] = ()
 
     @property
     def key(self) -> AlertKey:

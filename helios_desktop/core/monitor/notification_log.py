@@ -73,16 +73,22 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
         times += 1
         alert_id = f"{first_id}-{times}"
     notification = Notification(cluster, environment, alert_id, alert.severity, alert.text, alert.since_ns)
-    return SentAlert(alert.kind, alert.subject, notification)
+    return SentAlert(alert.kind, alert.subject, replace(notification, nodes=frozenset(alert.nodes)))
 
 
 def continued(entry: SentAlert, alert: Alert, channels: Iterable[AlertChannel], now_ns: int) -> SentAlert:
-    """Return the entry of an alert that is active. A higher severity, a repetition or a new channel makes it due."""
-    active = entry.active
-    repeat = 0 if alert.kind == "incident" else (now_ns - active.since_ns) // REPEAT_NS
+    """Return the entry of an alert that is active.
+
+    It is due again with a higher severity, a reminder, a new channel, or a member that it has not named yet.
+    """
+    active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
+    if alert.kind == "incident":
+        repeat = active.repeat + (nodes != active.nodes)
+    else:
+        repeat = (now_ns - active.since_ns) // REPEAT_NS
     if alert.severity > active.severity or repeat > active.repeat:
         severity = max(alert.severity, active.severity)
-        active = replace(active, text=alert.text, severity=severity, repeat=max(repeat, active.repeat))
+        active = replace(active, text=alert.text, severity=severity, repeat=max(repeat, active.repeat), nodes=nodes)
     return replace(entry, active=active, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
 
 
@@ -109,8 +115,9 @@ def merged(own: NotificationLog, other: NotificationLog) -> NotificationLog:
 
 
 def _merged(one: SentAlert, other: SentAlert) -> SentAlert:
-    def order(notification: Notification) -> tuple[Stage, bool, int, str]:
-        return _stage(notification), notification.is_end_seen, -(notification.until_ns or 0), notification.text
+    def order(notification: Notification) -> tuple[Stage, bool, int, str, list[str]]:
+        earliness = -(notification.until_ns or 0)
+        return _stage(notification), notification.is_end_seen, earliness, notification.text, sorted(notification.nodes)
 
     return replace(
         one,

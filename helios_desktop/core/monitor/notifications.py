@@ -59,8 +59,9 @@ class Notification(Struct, frozen=True):
     text:        one sentence, without the name of the cluster
     since_ns:    when the alert's condition began, in nanoseconds since the epoch
     until_ns:    when it was resolved; None if it is active
-    repeat:      0 for the first notification, and higher for each reminder
+    repeat:      0 for the first notification, and higher for each update or reminder
     is_end_seen: False if it ended at some time before `until_ns`, while the monitor did not run
+    nodes:       the members that this or an earlier notification of the alert is about
     """
 
     cluster: str
@@ -72,6 +73,7 @@ class Notification(Struct, frozen=True):
     until_ns: _Time | None = None
     repeat: Annotated[int, Meta(ge=0, le=2**31)] = 0
     is_end_seen: bool = True
+    nodes: frozenset[str] = frozenset()
 
 
 class AlertChannel(StrEnum):
@@ -183,7 +185,7 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
         text = f"Resolved: {name}: {summary} {f'It lasted {length}.' if notification.is_end_seen else unseen}"
     else:
         since = date_time_text(since_ns, TimeStyle.UTC, with_zone=True)
-        word = "Reminder" if notification.repeat else notification.severity.name.capitalize()
+        word = notification.severity.name.capitalize() + (" (update)" if notification.repeat else "")
         text = f"{word}: {name}: {summary} Since {since}."
     return {
         "text": text,

@@ -248,7 +248,7 @@ async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
     bodies = [body for body in bodies if "observer_lost" in body["id"]]
     assert [body["repeat"] for body in bodies] == [0, 1, 2]
     assert len({body["id"] for body in bodies}) == 1
-    assert bodies[-1]["text"].startswith("Reminder: Test: No data from any")
+    assert bodies[-1]["text"].startswith("Warning (update): Test: No data from any")
 
 
 async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Chat) -> None:
