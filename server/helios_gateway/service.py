@@ -30,7 +30,13 @@ from helios_gateway.config.schema import Config, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.heartbeat import send_heartbeats
 from helios_gateway.recorder.isolation import isolate_blocking_calls
-from helios_gateway.recorder.observed_cluster import SourceError, heartbeat_url, open_clusters, reload_alert_settings
+from helios_gateway.recorder.observed_cluster import (
+    SourceError,
+    describe_pace,
+    heartbeat_url,
+    open_clusters,
+    reload_alert_settings,
+)
 
 _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0
@@ -294,6 +300,8 @@ async def _serve(
             _print_status(config, f"no accounts are configured: serving {demo} on loopback")
         for cluster in clusters.values():
             _print_status(config, cluster.description)
+        if pace := describe_pace(clusters.values()):
+            _print_status(config, pace)
         for node, port in gateway.ports.items():
             url = _public_url(port, config.server)
             _print_status(config, f"gateway of {node} at {url}" if node else f"open {url} in a browser")

@@ -44,7 +44,9 @@ class Evidence:
     def __init__(self, state: ClusterState) -> None:
         self.state = state
         self.now_ns = state.now_ns
-        self.capabilities = next((one.capabilities for one in state.observers.values() if one.node), Capabilities())
+        # After another gateway has taken over, the observers can differ in how often they poll.
+        known = (one.capabilities for one in state.observers.values() if one.node)
+        self.capabilities = max(known, key=lambda one: one.slowdown, default=Capabilities())
         self.cut_off_ns = self.capabilities.contact_timeout_ns + self.capabilities.status_period_ns
         self.duplicates = self._find_duplicates()
         # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.
@@ -61,6 +63,10 @@ class Evidence:
         self.quorum = quorum_of(len(self.voters))
         self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
+
+    def paced(self, duration_ns: int) -> int:
+        """Return the time in which as many reports arrive as usually do in `duration_ns`."""
+        return duration_ns * self.capabilities.slowdown
 
     def _is_valid(self, observer: ObserverState) -> bool:
         report = observer.report
@@ -99,7 +105,7 @@ class Evidence:
         """Return the member's last measurements, oldest first; none if the latest is not current."""
         observer = self.observers.get(node)
         found = () if observer is None or observer.is_refused else observer.report.measurements
-        return found if found and self.now_ns - found[-1].at_ns <= MEASUREMENT_VALID_NS else ()
+        return found if found and self.now_ns - found[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS) else ()
 
     def has_no_leader(self, node: str) -> bool:
         """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4)."""
@@ -141,7 +147,7 @@ class Evidence:
         contacts, role = report.contacts, report.role
         if contacts is None or role is None or contacts.at_ns <= role.at_ns:
             return
-        if self.now_ns - contacts.at_ns > max(observer.valid_ns, MEASUREMENT_VALID_NS):
+        if self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS)):
             return
         since_ns = role.at_ns
         if role.value not in (Role.LEADER, Role.CANDIDATE):

@@ -57,18 +57,19 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
 def find_blind_spot(evidence: Evidence) -> str:
     """Return `ClusterHealth.blind_spot`: the members without metrics, and those without any connection."""
     text, now_ns = evidence.capabilities.without_metrics, evidence.now_ns
+    due_ns = evidence.paced(_METRICS_DUE_NS)
     settled = {
         node: one.report.measured
         for node, one in evidence.valid.items()
-        if now_ns - max(one.steady_ns or 0, one.opened_ns or 0) >= _METRICS_DUE_NS
+        if now_ns - max(one.steady_ns or 0, one.opened_ns or 0) >= due_ns
     }
     if not (text and settled):
         return ""
-    unmeasured = [node for node, one in settled.items() if one is None or now_ns - one.received_ns >= _METRICS_DUE_NS]
+    unmeasured = [node for node, one in settled.items() if one is None or now_ns - one.received_ns >= due_ns]
     unobserved = [
         node
         for node, member in evidence.state.members.items()
-        if member.is_started and node not in evidence.observers and not evidence.has_joined(node, _METRICS_DUE_NS)
+        if member.is_started and node not in evidence.observers and not evidence.has_joined(node, due_ns)
     ]
     sentences = [f"No metrics from {members_text(unmeasured)}. {text}"] if unmeasured else []
     if unobserved:

@@ -47,9 +47,9 @@ def start_ns(measurements: Sequence[Measurement]) -> int:
     return measurements[0].since_ns or measurements[0].at_ns
 
 
-def covers(measurements: Sequence[Measurement], duration_ns: int = STANDS_NS) -> bool:
-    """Return whether these successive measurements cover at least that time."""
-    return bool(measurements) and measurements[-1].at_ns - start_ns(measurements) >= duration_ns
+def covers(facts: Facts, measurements: Sequence[Measurement]) -> bool:
+    """Return whether these successive measurements cover at least two of the usual intervals."""
+    return bool(measurements) and measurements[-1].at_ns - start_ns(measurements) >= facts.evidence.paced(STANDS_NS)
 
 
 def standstill(facts: Facts, report: MemberReport) -> list[Measurement]:

@@ -18,6 +18,8 @@ from helios_desktop.core.model.timestamps import NS
 
 _PEERS_REPORT_NS: Final = 8 * NS
 """Within this time, peers that can report their contact with a member have done so."""
+_CONTACT_AGE_NS: Final = 2 * NS
+"""A contact can be this old when it is reported."""
 _LEVELS: Final = {Reachability.REACHABLE: Health.HEALTHY, Reachability.UNKNOWN: Health.UNKNOWN}
 
 
@@ -86,7 +88,8 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
     if contact is not None and witness is not None:
         if contact.is_lost:
             return _member_without_contact(node, evidence, witness, contact)
-        is_fresh = (contact.contact_ns or 0) >= evidence.now_ns - evidence.valid[witness].valid_ns - 2 * NS
+        valid_ns = evidence.valid[witness].valid_ns + evidence.paced(_CONTACT_AGE_NS)
+        is_fresh = (contact.contact_ns or 0) >= evidence.now_ns - valid_ns
         if (
             is_fresh
             and (contact.contact_ns or 0) >= _gone_since_ns(node, evidence)
@@ -108,7 +111,8 @@ def _is_steady(node: str, witness: str, contact: PeerContact, evidence: Evidence
         return (has_joined and witness == leadership.leader) or not evidence.has_no_leader(node)
     if status is not None:
         return bool(status.has_leader) and status.term == leadership.term
-    return not (before is not None and before.is_lost and evidence.missing_links(witness))
+    is_refused = node in evidence.observers and evidence.observers[node].is_refused
+    return not ((is_refused or (before is not None and before.is_lost)) and evidence.missing_links(witness))
 
 
 def _own_role(valid: ObserverState | None) -> Role:
@@ -274,4 +278,4 @@ def _is_probably_stopped(observer: ObserverState, evidence: Evidence, leadership
         return True
     # If no peer reports on it, a process that has ended is by far the most likely cause.
     has_witness = leadership.exists and any(map(evidence.measurements, evidence.observers))
-    return not has_witness and bool(evidence.valid) and refused_ns > _PEERS_REPORT_NS
+    return not has_witness and bool(evidence.valid) and refused_ns > evidence.paced(_PEERS_REPORT_NS)

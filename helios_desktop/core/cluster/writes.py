@@ -174,19 +174,20 @@ def _keeps_failing(evidence: Evidence, node: str) -> bool:
 def _why_blocked(evidence: Evidence, node: str) -> str:
     """Return why the member can apply no write, as a phrase; "" if nothing shows that."""
     observer, statuses = evidence.observers[node], _statuses(evidence, node)
+    blocked_ns = evidence.paced(_BLOCKED_NS)
     if is_reported_stopped(observer):
         return "is stopped"
     if observer.report.timed_out is not None and evidence.measurements(node):
         return "does not answer requests"
     if evidence.has_no_leader(node):
         # Waiting is only useful if the end of a normal election would be reported meanwhile.
-        can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= _BLOCKED_NS
+        can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
         since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
-        return "has no leader" if evidence.now_ns - since_ns >= _BLOCKED_NS else ""
+        return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
     if _is_stuck_leader(evidence, node):
         return "commits nothing, although writes wait"
     standing = _standing(statuses, "applied_index")
-    if _span_ns(standing) < _BLOCKED_NS:
+    if _span_ns(standing) < blocked_ns:
         return ""
     if (standing[0].unapplied and standing[1].unapplied) or _twice(evidence, node, "pending"):
         return "applies nothing, although writes wait"
@@ -208,7 +209,7 @@ def _is_stuck_leader(evidence: Evidence, node: str) -> bool:
     if standing[0].log_end is not None and standing[0].log_end < commit_index:
         return True
     waiting = list(takewhile(lambda one: (one.log_end or 0) > commit_index, standing))
-    return _span_ns(standing if _twice(evidence, node, "pending") else waiting) >= _STOPPED_NS
+    return _span_ns(standing if _twice(evidence, node, "pending") else waiting) >= evidence.paced(_STOPPED_NS)
 
 
 def _has_waiting(evidence: Evidence, node: str) -> bool:
@@ -225,7 +226,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     blocked = {node: why for node in evidence.observers if (why := _why_blocked(evidence, node))}
     history, period_ns = evidence.state.writes, evidence.capabilities.status_period_ns
     quiet_ns = evidence.now_ns - (history.rises[-1].at_ns if history.rises else 0)
-    stopped = _judge_stopped(evidence, leadership, blocked, is_quiet=quiet_ns > _STOPPED_NS)
+    stopped = _judge_stopped(evidence, leadership, blocked, is_quiet=quiet_ns > evidence.paced(_STOPPED_NS))
     if stopped is not None:
         return stopped
     unknown = WriteVerdict(blocked=blocked)
@@ -236,7 +237,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     leaders = [leadership.leader] if leadership.leader else claimants
     is_led = leadership.exists and all(evidence.has_majority(node) is not False for node in leaders)
     is_calm = is_led and not blocked.keys() & active
-    if quiet_ns <= period_ns * bool(is_led) + 2 * NS:
+    if quiet_ns <= period_ns * bool(is_led) + evidence.paced(2 * NS):
         troubled = _find_troubled(evidence, leadership, [node for node in active if node in evidence.voters], blocked)
         if not troubled and leadership.leader and _is_majority_late(evidence, leadership.leader, members):
             troubled = (leadership.leader,)
@@ -258,7 +259,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
         text = f"No writes for {age_text(quiet_ns)}. Without metrics, it is unknown whether any wait."
         return WriteVerdict(Writes.UNKNOWN, text, blocked)
     seen_ns = min(quiet_ns, evidence.now_ns - history.since_ns)
-    is_long = history.highest is not None and seen_ns > period_ns + 2 * NS
+    is_long = history.highest is not None and seen_ns > period_ns + evidence.paced(2 * NS)
     return WriteVerdict(
         Writes.IDLE, f"No writes for {age_text(seen_ns)}." if is_long else "No writes seen yet.", blocked
     )
@@ -323,7 +324,7 @@ def _is_warming_up(evidence: Evidence) -> bool:
         return not evidence.valid
     if all(len(evidence.measurements(node)) > 1 for node in evidence.valid):
         return False
-    return evidence.now_ns - min(one.steady_ns or 0 for one in evidence.valid.values()) < _WARM_UP_NS
+    return evidence.now_ns - min(one.steady_ns or 0 for one in evidence.valid.values()) < evidence.paced(_WARM_UP_NS)
 
 
 def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, MemberHealth]) -> bool:
@@ -347,7 +348,7 @@ def _find_troubled(
     if free and all(is_behind(evidence, node) or has_slow_syncs(evidence, node) for node in free):
         return tuple(free)
     outages = evidence.state.outages
-    if outages and evidence.now_ns - (outages[-1].ended_ns or evidence.now_ns) < _REQUEST_TIMEOUT_NS:
+    if outages and evidence.now_ns - (outages[-1].ended_ns or evidence.now_ns) < evidence.paced(_REQUEST_TIMEOUT_NS):
         return ()  # what fails now was sent during the outage
     found = tuple(node for node in active if piles_up(evidence, node) or _keeps_failing(evidence, node))
     return tuple(active) if not found and waiting_s(evidence, active) >= SLOW_WAIT_S else found
@@ -375,7 +376,7 @@ def update_outages(
         statuses = filter(None, map(evidence.status, verdict.blocked or evidence.valid))
         lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
         outage = replace(outage, lasted_ns=lasted_ns, is_proved=not verdict.is_blocked_here)
-        if leadership.exists and outage.shortest_ns >= 2 * _STOPPED_NS and not outage.is_leaderless:
+        if leadership.exists and outage.shortest_ns >= 2 * evidence.paced(_STOPPED_NS) and not outage.is_leaderless:
             outage = replace(outage, had_leader=True)
         outage = replace(outage, is_refused=outage.is_refused or verdict.is_refused)
         if leadership.leader and _has_backlog(evidence, leadership.leader):
@@ -407,13 +408,17 @@ def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
     led_term = (state.leaderships[-1].term or 0) if state.leaderships else 0
     ended_ns = (state.outages[-1].ended_ns or 0) if state.outages else 0
     rises = [rise for rise in state.writes.rises if rise.term <= led_term]
-    if len(rises) > 3 and all(after.at_ns - before.at_ns <= _BUSY_GAP_NS for before, after in pairwise(rises[-4:])):
+    busy_gap_ns = evidence.paced(_BUSY_GAP_NS)
+    if len(rises) > 3 and all(after.at_ns - before.at_ns <= busy_gap_ns for before, after in pairwise(rises[-4:])):
         # A majority still responds while writes are stalled, so that proves nothing then.
-        worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * _BLOCKED_NS
-        if worked_ns - rises[-1].at_ns <= _BLOCKED_NS and rises[-1].at_ns >= ended_ns:
+        worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * evidence.paced(_BLOCKED_NS)
+        if worked_ns - rises[-1].at_ns <= evidence.paced(_BLOCKED_NS) and rises[-1].at_ns >= ended_ns:
             return Outage((rises[-1].after_ns, rises[-1].at_ns), rises[-1].at_ns)
     after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
-    return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=bool(after_ns))
+    # A monitor that has just connected cannot know whether writes were stalled already.
+    is_new = evidence.capabilities.is_own_process and now_ns - state.writes.since_ns < evidence.paced(_WARM_UP_NS)
+    is_begin_seen = bool(after_ns) and (bool(rises) or not is_new)
+    return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen)
 
 
 def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict) -> Outage:

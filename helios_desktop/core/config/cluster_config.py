@@ -50,6 +50,7 @@ class ClusterConfig:
     is_unattended:       no user reconnects, so a monitor also retries what was rejected
     read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
     keeps_recent_only:   a monitor keeps in memory only the last minutes, because no window shows it
+    slowdown:            etcd members are polled this many times less often than usual
     """
 
     name: str
@@ -74,6 +75,7 @@ class ClusterConfig:
         default=None, compare=False, repr=False
     )
     keeps_recent_only: bool = False
+    slowdown: int = 1
 
     @property
     def address(self) -> Address:

@@ -18,6 +18,9 @@ STATUS_PERIOD_S: Final = 5.0
 STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
 Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 """JSON allows larger numbers, but no time is larger."""
+MAX_SLOWDOWN: Final = 2
+"""Sessions can poll this many times less often than usual. The lab has judged the rules up to this."""
+Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
 """The `observer` of ticks, which come from the monitor itself."""
 
@@ -127,6 +130,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     login_path:          where the last login worked; "" before the first
     source:              the name of the source in the registry; "" keeps the known one, which is at first Helios
     node:                the member for which a member list has named this address, until a server has responded there
+    slowdown:            the session polls this many times less often than usual. It only counts with a `source`
     """
 
     phase: Phase
@@ -138,6 +142,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     login_path: str = ""
     source: str = ""
     node: str | None = None
+    slowdown: Slowdown = 1
 
 
 _decode_connection_change = msgspec.json.Decoder(ConnectionChange).decode

@@ -24,7 +24,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Slowdown
 from helios_desktop.core.model.timestamps import NS
 
 T = TypeVar("T")
@@ -83,6 +83,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     is_own_process:     the server is the member itself, so that they run and stop together
     status_period_ns:   how often a status arrives
     contact_timeout_ns: a peer that has been silent for this long is lost
+    slowdown:           it is polled this many times less often than usual. The two times above include that
     has_topics:         the user can subscribe to topics
     pushes_changes:     it reports role changes, snapshots and metrics when they happen, and only then
     names_leader:       a follower reports which member leads
@@ -97,6 +98,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     is_own_process: bool = False
     status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
     contact_timeout_ns: int = 4 * NS
+    slowdown: Slowdown = 1
     has_topics: bool = True
     pushes_changes: bool = True
     names_leader: bool = True

@@ -221,6 +221,7 @@ class MemberSessions:
             now_ns=self._steady_ns,
             rng=self._rng,
             phase_ns=self._phase_ns,
+            slowdown=self._owner.config.slowdown,
             node=node,
             topics=self._owner.topics,
             epoch=0 if before is None else before.epoch,

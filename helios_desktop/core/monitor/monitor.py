@@ -139,7 +139,7 @@ class Monitor:
         )
         self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
-        self._phase_ns = rng.randrange(_PHASES_NS)
+        self._phase_ns = rng.randrange(_PHASES_NS * config.slowdown)
         self._relay = relay
         finds_members = any(SOURCES[address.source].finds_members for address in config.addresses)
         self._known = KnownMembers(config, folder) if folder is not None and finds_members else None

@@ -1,10 +1,11 @@
 """The keys of the configuration, and their defaults. Those of [limits] and [tokens] are declared where they apply."""
 
-from typing import Annotated, Literal
+from typing import Annotated, Final, Literal
 
 from msgspec import Meta, Struct, field
 
 from helios_desktop.core.config.setting_schema import setting_info
+from helios_desktop.core.model.observation import MAX_SLOWDOWN
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.addresses import MAX_PORT
 from helios_gateway.admission.limits import Limits
@@ -14,6 +15,8 @@ LogLevel = Literal["debug", "info", "warning", "error"]
 LogFormat = Literal["text", "json"]
 KeyPath = tuple[str, ...]
 """Section and key."""
+MANY_CLUSTERS: Final = 40
+"""More etcd clusters than this, polled every second, can need more than the one core that a gateway uses."""
 
 
 class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -68,6 +71,15 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
             "Such as nats://10.0.0.1:4222. Gateways share their observations of real clusters there.",
         ),
     ] = ""
+    status_period_s: Annotated[
+        Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)] | None,
+        setting_info(
+            "How often the status of each etcd member is read",
+            f"Its metrics are read half as often. By default 1, and 2 with more than {MANY_CLUSTERS} etcd clusters.",
+            unit="seconds",
+            example="2",
+        ),
+    ] = None
     nodes: Annotated[int, Meta(ge=1, le=MAX_NODES), setting_info("Number of nodes of the simulated cluster")] = 3
     seed: Annotated[
         int | None,

@@ -49,6 +49,7 @@ from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint
 from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.tasks import FIRST_PAUSE_S, MAX_PAUSE_S, Tasks, keep_running
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
@@ -64,7 +65,7 @@ from helios_gateway.backend import (
     SharingNotice,
     StateInvalidated,
 )
-from helios_gateway.config.schema import ClusterSettings
+from helios_gateway.config.schema import MANY_CLUSTERS, ClusterSettings
 from helios_gateway.readiness import Check, ClusterReadiness
 from helios_gateway.recorder.checks import STARTING, why_not_delivering, why_not_observing, why_not_recording
 from helios_gateway.recorder.documented_messages import leader_change, measured_latency, measured_snapshot
@@ -94,7 +95,7 @@ async def open_clusters(
         return {"": _simulated(settings)}
     saved_clusters, secrets = SavedClusters(), Secrets()
     nats = await _find_nats(settings.nats, secrets) if settings.nats else None
-    clusters: dict[str, ClusterBackend] = {}
+    configs: dict[str, ClusterConfig] = {}
     for source in settings.sources:
         try:
             config = await resolve_cluster(
@@ -112,10 +113,26 @@ async def open_clusters(
             ) from None
         except ResolveError as error:
             raise SourceError(str(error)) from None
-        if config.name in clusters:
+        if config.name in configs:
             raise SourceError(f"two clusters are called {config.name}: save one of them under another name")
-        clusters[config.name] = ObservedCluster(config, SettingsFile(), nats)
-    return clusters
+        configs[config.name] = config
+    polled = sum(SOURCES[config.address.source].reader.capabilities.is_own_process for config in configs.values())
+    slowdown = settings.status_period_s or (2 if polled > MANY_CLUSTERS else 1)
+    return {
+        name: ObservedCluster(dataclasses.replace(config, slowdown=slowdown), SettingsFile(), nats)
+        for name, config in configs.items()
+    }
+
+
+def describe_pace(clusters: Iterable[ClusterBackend]) -> str:
+    """Return a line for the start if members are polled less often than usual; otherwise ""."""
+    period_s = max((cluster.slowdown for cluster in clusters if isinstance(cluster, ObservedCluster)), default=1)
+    if period_s == 1:
+        return ""
+    return (
+        f"etcd members are polled every {period_s} s instead of every second, so faults are found later. "
+        "To change that, set status_period_s in [cluster]"
+    )
 
 
 def reload_alert_settings(clusters: Iterable[ClusterBackend], file: SettingsFile) -> None:
@@ -173,6 +190,7 @@ class ObservedCluster:
         """With `nats`, all gateways of the cluster share what one of them observes."""
         config = dataclasses.replace(config, keeps_recent_only=True)
         self.description = f"{config.name}: {', '.join(map(str, config.addresses))}"
+        self.slowdown = config.slowdown
         self._config = config
         self._overview = Overview(config.name, config.environment)
         self._settings = settings

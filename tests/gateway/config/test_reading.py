@@ -59,7 +59,10 @@ def test_example_configuration_has_the_defaults_and_is_valid(file: Path) -> None
 def test_each_line_of_the_example_configuration_can_be_uncommented(file: Path) -> None:
     file.write_text(re.sub(r"^# (\w+ = )", r"\1", example_config(), flags=re.MULTILINE))
     assert all(key.title and f"\n{path[1]} = " in file.read_text() for path, key in KEYS.items())
-    assert changed_keys(Config(), read_config(file, {}, {}).config) == [("cluster", "seed")]
+    assert changed_keys(Config(), read_config(file, {}, {}).config) == [
+        ("cluster", "status_period_s"),
+        ("cluster", "seed"),
+    ]
 
 
 def test_example_configuration_needs_no_docstrings() -> None:
@@ -76,6 +79,7 @@ def test_each_key_can_be_set_in_the_file_and_by_a_variable(file: Path) -> None:
         ("cluster", "sources"): ("orders", "etcd://10.0.0.1:2379"),
         ("cluster", "nats"): "nats://10.0.0.1:4222",
         ("cluster", "seed"): 9,
+        ("cluster", "status_period_s"): 2,
         ("accounts", "file"): "/a/b.db",
         ("access", "metrics_token_file"): "/a/token",
         ("tls", "certificate"): "/a/c.pem",

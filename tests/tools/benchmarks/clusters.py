@@ -24,6 +24,7 @@ from aiohttp import ClientError, web
 from aiohttp.test_utils import TestServer
 
 from helios_desktop.core.system.tasks import in_background
+from helios_gateway.config.schema import MANY_CLUSTERS
 from tests.e2e.etcd.cluster import Cluster, EtcdError, create_certificates, free_port, until
 from tests.tools.benchmarks.day import WRITES_PER_S
 from tests.tools.benchmarks.figure import Figure, Peer
@@ -33,8 +34,8 @@ PROMETHEUS: Final = shutil.which("prometheus", path=os.environ.get("HELIOS_PROME
 SECONDS: Final = 30
 MANY: Final = int(os.environ.get("HELIOS_BENCH_CLUSTERS", "100"))
 
-_OBSERVATIONS_PER_S: Final = 5.5
-"""Three statuses, the metrics of three members every 2 s, and a tick."""
+_POLLS_PER_S: Final = 4.5
+"""Three statuses, and the metrics of three members every 2 s. A gateway with many clusters makes half as many."""
 _FIRST_OBSERVATIONS: Final = 24
 """With that many, a cluster of three has all its connections."""
 _Profile = Mapping[str, object]
@@ -169,7 +170,8 @@ async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
         async with _gateway(_calm(profile, count)) as gateway:
             since_s, before = time.monotonic(), sum(gateway.observations())
             ours, *watched = await _per_cent_of_a_core([gateway.pid, *members], seconds)
-            due = count * _OBSERVATIONS_PER_S * (time.monotonic() - since_s)
+            per_s = 1 + _POLLS_PER_S / (2 if count > MANY_CLUSTERS else 1)  # with the tick
+            due = count * per_s * (time.monotonic() - since_s)
             # A busy machine lets the gateway skip polls, which must not make it look cheaper.
             share = min(1.0, max(1, sum(gateway.observations()) - before) / due)
             memory_mib = resident_mib(gateway.pid)

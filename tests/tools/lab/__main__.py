@@ -12,6 +12,7 @@ from tests.tools.lab.cluster import FAULT_S, find_program, has_prometheus
 from tests.tools.lab.machines import LAYOUTS
 from tests.tools.lab.replay import SUFFIX, keep, read_run, replay
 from tests.tools.lab.run import require_programs, run_isolated
+from tests.tools.lab.slowed import slowdown_of
 from tests.tools.lab.table import course, result_of, table
 
 
@@ -71,7 +72,9 @@ def main() -> int:
             kept = keep(run)
             print(f"{kept.name}: {kept.stat().st_size / 1000:.0f} kB", file=sys.stderr)
         rows, late_rows = (replay(observations, run.truth.zero_ns) for observations in (run.product, run.late))
-        results.append(result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows))
+        results.append(
+            result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows, slowdown_of(run.product))
+        )
         if arguments.course:
             print(*course(results[-1]), sep="\n")
     print(*table(results), sep="\n")

@@ -21,6 +21,7 @@ import trustme
 
 from tests.tools.lab.machines import Laptop, Layout, Server
 from tests.tools.lab.network import BRIDGE, LAPTOP, MONITOR, PRIVATE, add_bridge, add_host, address_of, firewall, shell
+from tests.tools.lab.slowed import SLOWDOWN_VARIABLE
 
 PKI: Final = PRIVATE / "pki"
 CALM_S: Final = 15
@@ -303,7 +304,9 @@ class Lab:
         await self.repaired("the network is healthy again")
 
     def _record(self, member: Member, name: str, *options: str) -> subprocess.Popen[bytes]:
-        command = [sys.executable, "-m", "helios_desktop", "record", f"--out={self.folder}/{name}.helios", *options]
+        slowdown = os.environ.get(SLOWDOWN_VARIABLE)
+        program = ["tests.tools.lab.slowed", slowdown] if slowdown else ["helios_desktop"]
+        command = [sys.executable, "-m", *program, "record", f"--out={self.folder}/{name}.helios", *options]
         if self.layout:
             host, command = LAPTOP, self.laptop.as_user([*command, f"ssh://{member}"])
         else:

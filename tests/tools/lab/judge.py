@@ -1,7 +1,7 @@
 """Compares what a monitor said with the truth. It works on plain rows, and knows nothing of the product.
 
 A statement is false if the truth contradicts it throughout the last `WINDOW_S`, and no mark is younger than `GRACE_S`.
-Times are seconds since the fault began.
+Times are seconds since the fault began. For a monitor that polls less often, all limits are that many times as long.
 """
 
 import math
@@ -87,6 +87,7 @@ class Score:
     wrong, slow:            other mistakes; missed targets
     """
 
+    slowdown: int = 1
     judged_s: int = 0
     false_s: int = 0
     unknown_s: int = 0
@@ -107,23 +108,23 @@ class Score:
         return [*(f"{text} ({seconds} s)" for text, seconds in self.false.items()), *self.wrong]
 
 
-def judge(truth: Truth, expected: Expected, rows: Sequence[Row], *, is_late: bool = False) -> Score:
+def judge(truth: Truth, expected: Expected, rows: Sequence[Row], *, is_late: bool = False, slowdown: int = 1) -> Score:
     """Judge the rows of one monitor. A late one may have none, if it could not connect."""
-    score = Score()
+    score = Score(slowdown)
     if not rows:
         score.wrong += [] if is_late else ["it said nothing"]
         return score
     started = rows[0].at
     rows = [row for row in rows if truth.marks[0].at <= row.at < truth.end]
     for row in rows:
-        if row.at - _mark_at(truth, row.at).at >= GRACE_S:
-            false = set(false_statements(truth, expected, row, started))
+        if row.at - _mark_at(truth, row.at).at >= GRACE_S * slowdown:
+            false = set(false_statements(truth, expected, row, started, WINDOW_S * slowdown))
             score.judged_s += 1
             score.false_s += bool(false)
             score.unknown_s += "unknown" in (row.level, row.writes)
             score.false.update(sorted(false))
     score.incidents = len({incident.key for row in rows for incident in row.incidents})
-    wrong = [*_wrong_claims(truth, expected, rows), *_wrong_incidents(truth, expected, rows)]
+    wrong = [*_wrong_claims(truth, expected, rows), *_wrong_incidents(truth, expected, rows, GRACE_S * slowdown)]
     score.wrong = list(dict.fromkeys(wrong))
     if expected.is_planned and any(row.level == "critical" for row in rows):
         score.wrong.append("planned work is critical")
@@ -140,25 +141,25 @@ def _mark_at(truth: Truth, at: float) -> Mark:
 # Each second
 
 
-def _writes_before(truth: Truth, at: float) -> list[Write]:
-    return [write for write in truth.writes if at - WINDOW_S <= write.began <= at]
+def _writes_before(truth: Truth, at: float, window_s: int) -> list[Write]:
+    return [write for write in truth.writes if at - window_s <= write.began <= at]
 
 
-def _is_steady(writes: Sequence[Write], at: float) -> bool:
+def _is_steady(writes: Sequence[Write], at: float, window_s: int) -> bool:
     """Whether a write was fast in each second of the window."""
-    return {int(at - write.began) for write in writes if write.is_fast} >= set(range(WINDOW_S))
+    return {int(at - write.began) for write in writes if write.is_fast} >= set(range(window_s))
 
 
-def false_statements(truth: Truth, expected: Expected, row: Row, started: float) -> Iterator[str]:
+def false_statements(truth: Truth, expected: Expected, row: Row, started: float, window_s: int) -> Iterator[str]:
     """Yield what is false in a row of a monitor that has been running since `started`."""
-    recent = _writes_before(truth, row.at)
+    recent = _writes_before(truth, row.at, window_s)
     mark = _mark_at(truth, row.at)
     may_be_critical = expected.level == "critical" and mark.phase != "repair"
     if truth.period_s is None:
         works = not may_be_critical
     else:
-        works = _is_steady(recent, row.at) or (bool(recent) and all(write.is_fast for write in recent))
-    yield from _false_about_writes(truth, expected, row, started, works=works)
+        works = _is_steady(recent, row.at, window_s) or (bool(recent) and all(write.is_fast for write in recent))
+    yield from _false_about_writes(truth, expected, row, started, window_s, works=works)
     taking = {write.node for write in recent if not write.error}
     failing = {write.node for write in recent} - taking
     if row.level == "healthy" and (failing or (truth.period_s is None and not works)):
@@ -167,7 +168,7 @@ def false_statements(truth: Truth, expected: Expected, row: Row, started: float)
         yield "critical while writes work"
     if row.level == "degraded" and expected.level == "healthy":
         yield "degraded while nothing is wrong"
-    if row.leader is not None and row.leader not in _recent_leaders(truth, expected, row.at):
+    if row.leader is not None and row.leader not in _recent_leaders(truth, expected, row.at, window_s):
         yield f"{row.leader} is leader"
     for node, reachability in row.members.items():
         is_well = node in taking and all(write.is_fast for write in recent if write.node == node)
@@ -178,8 +179,10 @@ def false_statements(truth: Truth, expected: Expected, row: Row, started: float)
             yield f"{node} is reachable"
 
 
-def _false_about_writes(truth: Truth, expected: Expected, row: Row, started: float, *, works: bool) -> Iterator[str]:
-    recent = _writes_before(truth, row.at)
+def _false_about_writes(
+    truth: Truth, expected: Expected, row: Row, started: float, window_s: int, *, works: bool
+) -> Iterator[str]:
+    recent = _writes_before(truth, row.at, window_s)
     match row.writes:
         case "working":
             is_false = not any(write.is_fast for write in recent) and (bool(recent) or truth.period_s is None)
@@ -192,21 +195,21 @@ def _false_about_writes(truth: Truth, expected: Expected, row: Row, started: flo
             is_false = works
         case "idle":
             # Of rare writes, a monitor that has just started may not have seen one.
-            is_false = bool(recent) and works and (_is_steady(recent, row.at) or row.at - started > WINDOW_S)
+            is_false = bool(recent) and works and (_is_steady(recent, row.at, window_s) or row.at - started > window_s)
         case _:
             is_false = False
     if is_false:
         yield f"writes are {row.writes}"
 
 
-def _recent_leaders(truth: Truth, expected: Expected, at: float) -> set[str]:
+def _recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -> set[str]:
     """A leader that is cut off or paused does not log that it was replaced, so the next election ends its time."""
     found = set()
     for one in truth.leaders:
         ends = [] if one.until is None else [one.until]
         if "split_brain" not in expected.causes:
             ends += [other.since for other in truth.leaders if other.since > one.since]
-        if one.since <= at and min(ends, default=math.inf) >= at - WINDOW_S:
+        if one.since <= at and min(ends, default=math.inf) >= at - window_s:
             found.add(one.node)
     return found
 
@@ -230,7 +233,7 @@ def _wrong_claims(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iter
                     yield f"wrong member {node} ({claim.cause})"
 
 
-def _wrong_incidents(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iterator[str]:
+def _wrong_incidents(truth: Truth, expected: Expected, rows: Sequence[Row], grace_s: int) -> Iterator[str]:
     last = {incident.key: incident for row in rows for incident in row.incidents}
     if len(last) > expected.incidents:
         yield f"{len(last)} incidents instead of {expected.incidents}"
@@ -238,7 +241,7 @@ def _wrong_incidents(truth: Truth, expected: Expected, rows: Sequence[Row]) -> I
         yield "it is called planned work"
     for row in rows:
         mark = _mark_at(truth, row.at)
-        lasts = not expected.is_planned and bool(mark.suspects) and row.at - mark.at >= GRACE_S
+        lasts = not expected.is_planned and bool(mark.suspects) and row.at - mark.at >= grace_s
         for incident in row.incidents:
             claim = incident.claim
             is_it = claim.cause in (*expected.causes, *expected.alternatives) and mark.suspects >= set(claim.nodes)
@@ -263,6 +266,7 @@ def _first(rows: Sequence[Row], since: float, until: float, condition: Callable[
 
 
 def _check_target(score: Score, what: str, took_s: float | None, target_s: float) -> None:
+    target_s *= score.slowdown
     if took_s is None or took_s > target_s:
         score.slow.append(f"{what} not within {target_s:g} s")
 
@@ -272,7 +276,7 @@ def _time_outage(score: Score, truth: Truth, rows: Sequence[Row]) -> None:
         return
     for since, until in gaps(truth):
         length_s = min(until, truth.end) - since
-        if since > truth.marks[0].at - 1 and length_s > WITHDRAWN_WITHIN_S + truth.period_s:
+        if since > truth.marks[0].at - 1 and length_s > WITHDRAWN_WITHIN_S * score.slowdown + truth.period_s:
             score.outage_s = length_s
             score.withdrawn_s = _first(rows, since, until + 1, lambda row: row.writes != "working")
             score.stopped_s = _first(rows, since, until + 1, lambda row: row.writes == "stopped")
@@ -293,7 +297,7 @@ def _right_causes(truth: Truth, expected: Expected, row: Row) -> set[str]:
 def _time_diagnosis(score: Score, truth: Truth, expected: Expected, rows: Sequence[Row], late: float | None) -> None:
     since = late or 0.0
     repaired = next((mark.at for mark in truth.marks if mark.phase == "repair"), truth.end)
-    until = truth.end if expected.is_planned else repaired + GRACE_S
+    until = truth.end if expected.is_planned else repaired + GRACE_S * score.slowdown
     score.verdict_s = _first(rows, since, until, lambda row: row.writes != "unknown" or row.level == "critical")
     for row in rows:
         if since <= row.at <= until and (causes := _right_causes(truth, expected, row)):

@@ -33,10 +33,12 @@ class Result:
         return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes)]
 
 
-def result_of(truth: Truth, expected: Expected, rows: Sequence[Row], late_rows: Sequence[Row]) -> Result:
+def result_of(
+    truth: Truth, expected: Expected, rows: Sequence[Row], late_rows: Sequence[Row], slowdown: int = 1
+) -> Result:
     """Judge both monitors."""
-    late = judge(truth, expected, late_rows, is_late=True)
-    return Result(truth, expected, rows, late_rows, judge(truth, expected, rows), late)
+    late = judge(truth, expected, late_rows, is_late=True, slowdown=slowdown)
+    return Result(truth, expected, rows, late_rows, judge(truth, expected, rows, slowdown=slowdown), late)
 
 
 def _time(seconds: float | None, *, applies: bool) -> str:

@@ -2,15 +2,26 @@
 
 import lzma
 import re
+from typing import Final
 
 import pytest
 
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run, replay
+from tests.tools.lab.slowed import slowed
 from tests.tools.lab.table import course, result_of
 
+RUNS: Final = (*FAULTS, "too-many-requests-on-a-busy-machine")
+SLOW_MISTAKES: Final = {
+    # The late monitor starts 3 s before an election ends the outage, which is less than it needs for a verdict.
+    "mtu-black-hole": ["late: never critical"],
+    # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
+    "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s"],
+}
+"""What a monitor is known to get wrong if it polls half as often."""
 
-@pytest.mark.parametrize("name", [*FAULTS, "too-many-requests-on-a-busy-machine"])
+
+@pytest.mark.parametrize("name", RUNS)
 def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     path = RECORDINGS / f"{name}{SUFFIX}"
     assert path.exists(), "run the fault, and keep its recording: see docs/contributing.md"
@@ -19,3 +30,18 @@ def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     rows, late_rows = (replay(observations, run.truth.zero_ns) for observations in (run.product, run.late))
     result = result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows)
     assert result.mistakes == [], "\n".join(course(result))
+
+
+@pytest.mark.parametrize("name", RUNS)
+def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: str) -> None:
+    run = read_run(RECORDINGS / f"{name}{SUFFIX}")
+    rows, late_rows = (replay(slowed(one, 2), run.truth.zero_ns) for one in (run.product, run.late))
+    result = result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows, slowdown=2)
+    assert result.mistakes == SLOW_MISTAKES.get(name, []), "\n".join(course(result))
+
+
+@pytest.mark.parametrize("shift", [0, 2])
+def test_calm_cluster_stays_healthy_if_it_is_polled_half_as_often(shift: int) -> None:
+    run = read_run(RECORDINGS / f"calm{SUFFIX}")
+    rows = replay(slowed(run.product, 2, shift), run.truth.zero_ns)
+    assert {(row.level, row.writes) for row in rows if 0 <= row.at < run.truth.end} == {("healthy", "working")}

@@ -23,7 +23,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return  # a member whose connections are blocked sends and syncs nothing either
     for node, report in measured_members(facts):
         still = standstill(facts, report)
-        is_seen = len(still) > 1 and covers(still)  # one alone can cover a time in which the process was frozen
+        is_seen = len(still) > 1 and covers(facts, still)  # one alone can cover a time in which it was frozen
         if is_seen and _has_work(facts, node, report, still) and not facts.evidence.is_cut_off(node):
             yield Finding(
                 nodes=(node,),
@@ -46,7 +46,8 @@ def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Mea
     if not report.statuses or report.statuses[-1].has_leader is False:
         return False
     if len(facts.members) == 1:
-        return unchanged(report, lambda one: one.applied_index)[0].at_ns <= still[-1].at_ns - STANDS_NS
+        since_ns = unchanged(report, lambda one: one.applied_index)[0].at_ns
+        return still[-1].at_ns - since_ns >= facts.evidence.paced(STANDS_NS)
     contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
     receives = any((contact.contact_ns or 0) >= start_ns(still) for contact in contacts)
     return report.has_role(Role.LEADER) or receives or any(one.pending or one.failed for one in still)

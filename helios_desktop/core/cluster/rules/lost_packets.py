@@ -21,7 +21,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if node == leader or status is None or (status.leader, status.term) != (leader, led.term):
             continue
         empty = streak(report, lambda one: one.sent_bytes and not one.syncs and not one.is_receiving_snapshot)
-        if not covers(empty) or not (do_writes_wait or (led.commit_index or 0) > (status.commit_index or 0)):
+        if not covers(facts, empty) or not (do_writes_wait or (led.commit_index or 0) > (status.commit_index or 0)):
             continue
         # The entry must have had time to arrive.
         within = (one for one in facts.evidence.measurements(leader) if one.at_ns <= empty[-1].at_ns - NS)

@@ -17,7 +17,7 @@ _STUCK_NS: Final = 9 * NS // 2
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid.items():
         report, status = observer.report, facts.evidence.status(node)
-        if status is None or not status.unapplied or not report.statuses or covers(standstill(facts, report)):
+        if status is None or not status.unapplied or not report.statuses or covers(facts, standstill(facts, report)):
             continue
         if any(one.is_defragmenting or one.is_receiving_snapshot for one in facts.evidence.measurements(node)[-2:]):
             continue
@@ -25,7 +25,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if facts.incident(node, "overload") and behind[0].applied_index != status.applied_index:
             continue  # it still advances, in long steps
         stuck = unchanged(report, lambda one: (one.applied_index, one.unapplied > 0))
-        if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= _STUCK_NS:
+        if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= facts.evidence.paced(_STUCK_NS):
             yield Finding(
                 nodes=(node,),
                 text=f"{node} has applied none of the committed entries after {status.applied_index}.",

@@ -50,9 +50,9 @@ SNAPSHOT_SECONDS: Final = "etcd_debugging_snap_save_total_duration_seconds_sum"
 _ROUND_TRIPS: Final = "etcd_network_peer_round_trip_time_seconds_count"
 _ROUND_TRIP_SECONDS: Final = "etcd_network_peer_round_trip_time_seconds_sum"
 _STARTED: Final = "process_start_time_seconds"
-_GAUGES: Final = (PENDING, SIZE, USED, QUOTA, DEFRAGMENTING, RECEIVING_SNAPSHOT, _STARTED)
+GAUGES: Final = (PENDING, SIZE, USED, QUOTA, DEFRAGMENTING, RECEIVING_SNAPSHOT, _STARTED)
 _NAMES: Final = (
-    *_GAUGES,
+    *GAUGES,
     SYNCS,
     SYNC_SECONDS,
     LATE_HEARTBEATS,
@@ -125,12 +125,12 @@ def scrape_of(
     before: Metrics | None, after: Metrics, *, took_ms: float, interval_ms: float, now_s: int | None
 ) -> Scrape:
     """Return what is new in `after`. `now_s` is the member's own clock, from which its uptime follows."""
-    gauges = {name: value for name, value in after.items() if name.startswith(_GAUGES) and value}
+    gauges = {name: value for name, value in after.items() if name.startswith(GAUGES) and value}
     started_s = gauges.pop(_STARTED, None)
     uptime_s = None if started_s is None or now_s is None else max(0, round(now_s - started_s))
     if before is None:
         return Scrape(took_ms, gauges, None, uptime_s)
-    counted = {name: value - before.get(name, 0) for name, value in after.items() if not name.startswith(_GAUGES)}
+    counted = {name: value - before.get(name, 0) for name, value in after.items() if not name.startswith(GAUGES)}
     # The start time also changes if the member's clock is set.
     is_young = uptime_s is not None and uptime_s <= interval_ms / 1000 + _CLOCK_TOLERANCE_S
     if any(value < 0 for value in counted.values()) or (is_young and started_s != before.get(_STARTED)):

@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import LAST_TIME_S, MAX_INT64, Uptime
-from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation
 from helios_desktop.core.model.report import (
     KEPT_MEASUREMENTS,
     Capabilities,
@@ -97,8 +97,8 @@ def read(
     """Return the memory and the report after an observation. No text raises an exception."""
     found: _Read = memory, report
     if observation.kind is Kind.CONNECTION:
-        found = replace(memory, link_bytes=()), replace(report, timed_out=None) if report.timed_out else report
-    elif observation.source == STATUS:
+        return _read_connection(memory, report, observation)
+    if observation.source == STATUS:
         found = _read_status(memory, report, observation, others)
     elif observation.source == MEMBER_LIST:
         found = _read_member_list(memory, report, observation, others)
@@ -109,6 +109,20 @@ def read(
     elif observation.source == DATA_HASH:
         found = _read_data_hash(memory, report, observation)
     return Reading(memory, report, is_malformed=True) if found is None else Reading(*found)
+
+
+def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Observation) -> Reading[EtcdMemory]:
+    memory, report = replace(memory, link_bytes=()), replace(report, timed_out=None) if report.timed_out else report
+    change = parse(ConnectionChange, observation.text)
+    if change is None or not change.source:
+        return Reading(memory, report)
+    capabilities = replace(
+        CAPABILITIES,
+        status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
+        contact_timeout_ns=change.slowdown * CAPABILITIES.contact_timeout_ns,
+        slowdown=change.slowdown,
+    )
+    return Reading(memory, report, capabilities)
 
 
 def _read_member_list(

@@ -1,7 +1,7 @@
 """Watches one etcd member: reads its status every second, its metrics every 2 s, and the member list if it may differ.
 
 The two are read independently, because each can hang while the other responds. If neither does, a TCP handshake shows
-whether the machine is there.
+whether the machine is there. `SessionOptions.slowdown` multiplies both periods.
 """
 
 import asyncio
@@ -24,6 +24,7 @@ from helios_desktop.core.model.observation import (
     Phase,
     connection_observation,
 )
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.etcd.calls import Call
@@ -54,6 +55,11 @@ from helios_desktop.core.system.tasks import run_until_first_end
 
 METRICS_OFFSET_NS: Final = NS // 20
 """The metrics are read after the status, which would otherwise wait for them."""
+FOLLOWER_LIST_POLLS: Final = 4
+"""If a follower seems to have applied only writes, its member list is read at every fourth status.
+
+It does not read its revision and its index at the same instant, so a write can hide a change of the members.
+"""
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
 RETRY_CERTIFICATE_NS: Final = 60 * NS
 EXPIRED_CERTIFICATE_PERIOD_NS: Final = 4 * NS
@@ -106,6 +112,7 @@ class EtcdSession:
         self._may_try = options.may_try
         self._now_ns = options.now_ns
         self._phase_ns = options.phase_ns
+        self._slowdown = options.slowdown
         self._epoch = options.epoch
         self._phase = Phase.IDLE
         self._cause = Cause.NONE
@@ -118,7 +125,9 @@ class EtcdSession:
         self._is_behind_front = bool(self._member_id)
         self._members = MemberList()
         self._members_text: str | None = None
-        self._listed_index = ""
+        self._listed_at: StatusResponse | None = None
+        """The status before `_members` was read; None if the list can change without an entry in the log."""
+        self._unlisted_polls = 0
         self._metrics: Metrics | None = None
         self._metrics_ns = 0
         """When `_metrics` arrived."""
@@ -229,6 +238,7 @@ class EtcdSession:
 
     def _until_next_s(self, period_ns: int, offset_ns: int = 0) -> float:
         """All members are polled at the same time, so that their indices can be compared."""
+        period_ns *= self._slowdown
         return (period_ns - (self._now_ns() - self._phase_ns - offset_ns) % period_ns) / NS
 
     def _ms_since(self, since_ns: int) -> float:
@@ -337,7 +347,7 @@ class EtcdSession:
 
     @property
     def _do_metrics_respond(self) -> bool:
-        return self._now_ns() - self._responded_ns < METRICS_PERIOD_NS + NS // 2
+        return self._now_ns() - self._responded_ns < METRICS_PERIOD_NS * self._slowdown + NS // 2
 
     async def _probe(self, link: _Link) -> Failure | None:
         """Measure a handshake. Return what it means if the member does not respond; None if that is unknown."""
@@ -412,10 +422,11 @@ class EtcdSession:
         return await self._read_members(link, status)
 
     async def _read_members(self, link: _Link, status: StatusResponse | None) -> str:
-        """Return the member list if it has changed, otherwise "". Each change is an entry in the Raft log."""
+        """Return the member list if it has changed, otherwise ""."""
         if status is not None and status.is_learner:
             return ""  # it refuses this call
-        if self._members_text is not None and (status is None or status.raft_applied_index == self._listed_index):
+        self._unlisted_polls += 1
+        if self._members_text is not None and (status is None or not self._may_list_differ(status)):
             return ""
         try:
             text, _took_ms = await self._call(link, Call.MEMBER_LIST, PROBE_TIMEOUT_S)
@@ -423,10 +434,10 @@ class EtcdSession:
             if (self._phase is Phase.LIVE or status is None) and error.failure.cause in _PASSING:
                 return ""  # the next status shows whether the member is lost
             raise
-        self._listed_index = "" if status is None else status.raft_applied_index
+        self._listed_at, self._unlisted_polls = status, 0
         if status is not None and not sender_of(text):
             # What has been seen changes without an entry in the log. Only the first session knows it.
-            self._listed_index = ""
+            self._listed_at = None
             text = "" if member_behind(self._endpoint.address) else list_of_seen(status, link.finder.seen)
         self._members = parse(MemberList, text) or MemberList()
         # The header has the term, which changes; only the members matter.
@@ -434,6 +445,16 @@ class EtcdSession:
         is_new = members != self._members_text
         self._members_text = members
         return text if is_new else ""
+
+    def _may_list_differ(self, status: StatusResponse) -> bool:
+        """Each change of the members is an entry in the Raft log, and one that does not raise the revision."""
+        before = self._listed_at
+        if before is None:
+            return True
+        entries = int(status.raft_applied_index) - int(before.raft_applied_index)
+        writes = int(status.header.revision) - int(before.header.revision)
+        is_due = status.role is not Role.FOLLOWER or self._unlisted_polls >= FOLLOWER_LIST_POLLS
+        return entries != 0 and (entries != writes or is_due)
 
     async def _find_members(self, link: _Link) -> None:
         """Pass on the addresses of the members. Return when the session should move to the member's own address."""
@@ -471,7 +492,9 @@ class EtcdSession:
         level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
         _log.log(level, "%s: connection %s (cause: %s) %s", self._name, phase, failure.cause, failure.detail)
         attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._node
-        change = ConnectionChange(phase, failure.cause, failure.detail, attempt=attempt, source="etcd", node=node)
+        change = ConnectionChange(
+            phase, failure.cause, failure.detail, attempt=attempt, source="etcd", node=node, slowdown=self._slowdown
+        )
         self._on_observation(connection_observation(self._name, self._epoch, self._now_ns(), change))
 
 

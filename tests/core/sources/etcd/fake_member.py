@@ -143,11 +143,11 @@ async def client_of(endpoint: Endpoint) -> AsyncIterator[EtcdClient]:
 class Watched:
     """What a session observes, and the addresses of the members that it has found last."""
 
-    def __init__(self, endpoint: Endpoint) -> None:
+    def __init__(self, endpoint: Endpoint, slowdown: int = 1) -> None:
         self.observations: list[Observation] = []
         self.found: Mapping[str, Address] = {}
         self._changed = asyncio.Event()
-        options = SessionOptions(endpoint.address.name, self._add, time.time_ns)
+        options = SessionOptions(endpoint.address.name, self._add, time.time_ns, slowdown=slowdown)
         self.session = EtcdSession(endpoint, replace(options, on_members=self._set_found))
 
     def _add(self, observation: Observation) -> None:
@@ -192,9 +192,9 @@ class Watched:
 
 
 @asynccontextmanager
-async def session_with(endpoint: Endpoint) -> AsyncIterator[Watched]:
+async def session_with(endpoint: Endpoint, slowdown: int = 1) -> AsyncIterator[Watched]:
     """Run a session."""
-    watched = Watched(endpoint)
+    watched = Watched(endpoint, slowdown)
     async with in_background(watched.session.run(), "session"):
         yield watched
 

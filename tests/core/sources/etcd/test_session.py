@@ -8,14 +8,17 @@ import pytest
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.common_check_steps import prepare_steps
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.channel import MAX_RESPONSE_BYTES
 from helios_desktop.core.sources.etcd.client import EtcdClient
-from helios_desktop.core.sources.etcd.responses import DATA_HASH, MEMBER_LIST
+from helios_desktop.core.sources.etcd.responses import DATA_HASH, MEMBER_LIST, STATUS
 from helios_desktop.core.sources.etcd.scraper import Scraper
 from helios_desktop.core.sources.failures import CallError, Failure, explain
 from tests.core.sources.etcd.fake_member import FakeMember, Reply, session_with, status_of, watching
@@ -44,6 +47,32 @@ async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
         member.members, member.statuses = {2: []}, [status_of(1, index=6)]
         await watched.more_statuses()
     assert ["n3" in one.text for one in watched.observations if one.source == MEMBER_LIST] == [True, False]
+
+
+@pytest.mark.parametrize(
+    ("leader", "entries_per_write", "lists"), [(2, 1, 3), (2, 2, 8), (1, 1, 8)], ids=["writes", "more", "leader"]
+)
+async def test_follower_is_rarely_asked_for_its_members_while_it_applies_only_writes(
+    leader: int, entries_per_write: int, lists: int
+) -> None:
+    statuses = [status_of(leader, index=10 + entries_per_write * writes) for writes in range(9)]
+    for writes, status in enumerate(statuses):
+        status["header"]["revision"] = str(writes)
+    member = FakeMember(statuses[0])
+    async with watching(member) as watched:
+        await watched.more_statuses(5)
+        before, member.statuses = member.count(Call.MEMBER_LIST), [*statuses[1:]]
+        await watched.more_statuses(10)
+    assert member.count(Call.MEMBER_LIST) - before == lists
+
+
+async def test_slowdown_makes_polls_rarer_and_is_folded() -> None:
+    async with FakeMember().serving() as member, session_with(member.endpoint(), slowdown=2) as watched:
+        await watched.more_statuses(12)
+    times_ns = [one.received_ns for one in watched.observations if one.source == STATUS]
+    assert times_ns[-1] - times_ns[0] > 18 * NS // 50  # see `short_periods`
+    (observer,) = fold(ClusterState(), watched.observations[0])[0].observers.values()
+    assert (observer.capabilities.status_period_ns, observer.capabilities.slowdown) == (2 * NS, 2)
 
 
 async def test_data_hash_is_read_only_if_asked_for_and_needs_no_second_login() -> None:

@@ -1,0 +1,103 @@
+"""Monitors that poll less often, as those of a gateway with many clusters do.
+
+`slowed` derives their observations from a recording. As a program, this is `helios-desktop` with the slowdown
+in its first argument.
+"""
+
+import sys
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from statistics import mode
+from typing import Any, Final
+from unittest.mock import patch
+
+import msgspec
+from msgspec.structs import replace
+
+from helios_desktop.__main__ import main
+from helios_desktop.core.model.observation import Kind, Observation, connection_change
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.metrics import GAUGES, Scrape
+from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, METRICS, METRICS_PERIOD_NS, STATUS
+from helios_desktop.core.sources.source import SessionOptions
+
+SLOWDOWN_VARIABLE: Final = "LAB_SLOWDOWN"
+"""The environment variable that makes the monitors of the lab poll less often."""
+_STEP_NS: Final = NS // 10
+
+
+def slowdown_of(observations: Sequence[Observation]) -> int:
+    """Return how many times less often than usual a monitor has polled."""
+    return max((connection_change(one).slowdown for one in observations if one.kind is Kind.CONNECTION), default=1)
+
+
+def slowed(observations: Sequence[Observation], slowdown: int, shift: int = 0) -> Iterator[Observation]:
+    """Yield what a monitor with this slowdown would have observed, except that it notices failed connections as early.
+
+    shift: by how many seconds its polls are earlier; an even number
+    """
+    phases = [_requested_ns(one) % METRICS_PERIOD_NS // _STEP_NS for one in observations if one.source == METRICS]
+    phases = phases or [_requested_ns(one) % NS // _STEP_NS for one in observations if one.source == STATUS]
+    origin_ns = mode(phases or [0]) * _STEP_NS - NS // 2 - shift * NS
+    periods_ns = {STATUS: slowdown * NS, METRICS: slowdown * METRICS_PERIOD_NS}
+    polls: dict[tuple[str, int, str], int] = {}
+    skipping: set[str] = set()
+    lists: dict[str, Observation] = {}
+    scrapes: dict[str, Scrape] = {}
+    for one in observations:
+        name = one.observer
+        if one.kind is Kind.CONNECTION:
+            skipping.discard(name)
+            lists.pop(name, None)
+            yield _with_text(one, replace(connection_change(one), slowdown=slowdown))
+        elif one.source == MEMBER_LIST and name in skipping:
+            lists[name] = one
+        elif one.source not in periods_ns:
+            yield one
+        else:
+            key, poll = (name, one.epoch, one.source), (_requested_ns(one) - origin_ns) // periods_ns[one.source]
+            is_kept, polls[key] = polls.get(key) != poll, poll
+            if one.source == METRICS:
+                scrapes[name] = _added(scrapes.get(name), msgspec.json.decode(one.text, type=Scrape))
+                if is_kept:
+                    yield _with_text(one, scrapes.pop(name))
+            elif is_kept:
+                skipping.discard(name)
+                yield one
+                if name in lists:
+                    yield replace(lists.pop(name), received_ns=one.received_ns)
+            else:
+                skipping.add(name)
+
+
+def _requested_ns(observation: Observation) -> int:
+    return observation.received_ns - int(msgspec.json.decode(observation.text)["took_ms"] * 1e6)
+
+
+def _with_text(observation: Observation, body: object) -> Observation:
+    return replace(observation, text=msgspec.json.encode(body).decode())
+
+
+def _added(skipped: Scrape | None, scrape: Scrape) -> Scrape:
+    """Return a scrape with the increases of the one before it."""
+    if skipped is None:
+        return scrape
+    if skipped.interval_ms is None or scrape.interval_ms is None:
+        gauges = {name: value for name, value in scrape.values.items() if name.startswith(GAUGES)}
+        return Scrape(scrape.took_ms, gauges, None, scrape.uptime_s, skipped.has_restarted or scrape.has_restarted)
+    values = Counter({name: value for name, value in skipped.values.items() if not name.startswith(GAUGES)})
+    values.update(scrape.values)
+    return replace(scrape, values=dict(values), interval_ms=skipped.interval_ms + scrape.interval_ms)
+
+
+def _run(slowdown: int) -> int:
+    def slow_options(name: str, **options: Any) -> SessionOptions:
+        options["slowdown"] = slowdown
+        return SessionOptions(name, **options)
+
+    with patch("helios_desktop.core.monitor.member_sessions.SessionOptions", slow_options):
+        return main()
+
+
+if __name__ == "__main__":
+    sys.exit(_run(int(sys.argv.pop(1))))
