@@ -306,7 +306,12 @@ class SshRoute:
 
     async def read_certificate_expiry(self) -> int | None:
         """See `Route`."""
-        return await self.prepared_site().read_certificate_expiry(await self.locate()) if self.is_encrypted else None
+        if not self.is_encrypted:
+            return None
+        expires_s = await self.prepared_site().read_certificate_expiry(await self.locate())
+        if expires_s is None:
+            raise CallError(Failure(Cause.TIMEOUT, "the member has not shown its certificate"))
+        return expires_s
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return at most one address: the host of its peer URL, since some advertise only loopback to clients."""
