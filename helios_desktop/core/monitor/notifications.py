@@ -262,7 +262,7 @@ def _check_status(host: str, status: int, retry_after_s: float) -> None:
         raise DeliveryError(f"{host} redirects to another address ({answer}).", "Use the URL of that address.")
     if status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
         sentence = f"{host} cannot accept the notification now ({answer})."
-        raise DeliveryError(sentence, "Try again later.", retry_after_s)
+        raise DeliveryError(sentence, "If this continues, check that server.", retry_after_s)
     advice = "Check the URL, and that the webhook still exists."
     raise DeliveryError(f"{host} rejected the notification ({answer}).", advice)
 

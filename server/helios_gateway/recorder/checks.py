@@ -23,6 +23,8 @@ def why_not_observing(state: ClusterState, now_ns: int) -> str:
     is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))
     if state.members and is_known and not is_state_old(state, now_ns):
         return ""
+    if health.detail == health.writes_text:  # the headline is about an open incident, so neither gives the reason
+        return "No member is reporting."
     return health.detail or health.headline
 
 

@@ -189,7 +189,7 @@ class ObservedCluster:
     def __init__(self, config: ClusterConfig, settings: SettingsFile, nats: NatsAccess | None = None) -> None:
         """With `nats`, all gateways of the cluster share what one of them observes."""
         config = dataclasses.replace(config, keeps_recent_only=True)
-        self.description = f"{config.name}: {', '.join(map(str, config.addresses))}"
+        self.description = f"watching {config.name} at {', '.join(map(str, config.addresses))}"
         self.slowdown = config.slowdown
         self._config = config
         self._overview = Overview(config.name, config.environment)

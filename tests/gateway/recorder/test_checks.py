@@ -10,6 +10,8 @@ from typing import Any
 import aiohttp
 import pytest
 
+from helios_desktop.core.cluster.health import ClusterHealth
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
@@ -26,8 +28,8 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.config.schema import Config
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.readiness import Check
-from helios_gateway.recorder import observed_cluster
-from helios_gateway.recorder.checks import MAX_UNWRITTEN_NS, why_not_recording
+from helios_gateway.recorder import checks, observed_cluster
+from helios_gateway.recorder.checks import MAX_UNWRITTEN_NS, why_not_observing, why_not_recording
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.faults import Stop
@@ -179,3 +181,9 @@ async def test_monitor_that_keeps_failing_is_not_ready_between_its_failures(
     async with serving(tmp_path, orders) as gateway:
         await until(lambda: gateway.cluster.is_running("node1"))
         assert "Internal error" in gateway.health.readiness()["orders"].problems[Check.OBSERVING]
+
+
+def test_open_incident_does_not_hide_that_no_member_reports(monkeypatch: pytest.MonkeyPatch) -> None:
+    health = ClusterHealth(headline="m1 is probably starved of CPU", detail=ClusterHealth().writes_text)
+    monkeypatch.setattr(checks, "assess", lambda _state, _now_ns: health)
+    assert why_not_observing(ClusterState(), 0) == "No member is reporting."

@@ -490,7 +490,8 @@ class EtcdSession:
             return
         self._phase, self._cause = phase, failure.cause
         level = logging.WARNING if phase in {Phase.BACKOFF, Phase.REJECTED} else logging.INFO
-        _log.log(level, "%s: connection %s (cause: %s) %s", self._name, phase, failure.cause, failure.detail)
+        outcome = "failed, and is retried" if phase is Phase.BACKOFF else phase
+        _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
         attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._node
         change = ConnectionChange(
             phase, failure.cause, failure.detail, attempt=attempt, source="etcd", node=node, slowdown=self._slowdown
