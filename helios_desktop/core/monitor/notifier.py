@@ -269,7 +269,8 @@ class Notifier:
                 continue
             backoff.failures = 0
             attempts.clear()
-            self._failures.pop(channel, None)
+            if self._failures.pop(channel, None):
+                _log.warning("%s: notifications are delivered again", channel)
             if (entry := self._entries.get(key)) is not None:
                 self._replace(self._entries | {key: notification_log.with_delivery(entry, channel, due[key])})
 

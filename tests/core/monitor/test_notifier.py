@@ -70,7 +70,7 @@ async def test_failing_webhook_is_retried_for_as_long_as_it_takes(chat: Chat, ca
         chat.rejected = None
         assert statuses(await delivered(cluster, chat))[-2:] == ["active", "resolved"]
         assert cluster.notifier.problems == ()
-    assert len(caplog.messages) == 1
+    assert caplog.messages[1:] == ["webhook: notifications are delivered again"]
     assert KEY not in caplog.text
 
 

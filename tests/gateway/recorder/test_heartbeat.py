@@ -36,9 +36,9 @@ async def seconds_with_heartbeat(switch: Chat, is_ready: Callable[[int], bool], 
     return seconds
 
 
-async def test_heartbeat_is_sent_only_while_ready_and_at_once_when_that_begins(switch: Chat) -> None:
-    seconds = await seconds_with_heartbeat(switch, lambda now: 5 <= now < 70 or 75 <= now < 80, 300)
-    assert seconds == [5, 65, 75]
+async def test_heartbeat_is_sent_only_while_ready_and_not_for_a_moment_between_problems(switch: Chat) -> None:
+    seconds = await seconds_with_heartbeat(switch, lambda now: 5 <= now < 70 or 75 <= now < 100 or now >= 200, 300)
+    assert seconds == [5, 65, 230, 290]
 
 
 async def test_failed_heartbeat_is_retried_and_logged_once_without_its_url(
