@@ -183,6 +183,8 @@ class GatewayService:
     def _background(self) -> Iterator[Coroutine[Any, Any, Any]]:
         yield self._report_status()
         yield send_heartbeats(lambda: heartbeat_url(self._gateway.clusters.values()), self._gateway.health.is_ready)
+        if self._gateway.health.readiness():  # a simulation has no members to poll
+            yield self._gateway.health.overload.run()
         if self._certificates is not None:
             yield self._certificates.watch()
         if self._notifier.watchdog_s is not None:

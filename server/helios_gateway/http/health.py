@@ -11,6 +11,7 @@ from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, header_token
 from helios_gateway.backend import ClusterBackend
 from helios_gateway.metrics.counters import Gauges, Metrics
+from helios_gateway.overload import OVERLOADED, Overload
 from helios_gateway.readiness import Check, ClusterReadiness
 
 if TYPE_CHECKING:
@@ -32,6 +33,7 @@ class GatewayHealth:
         self._clusters = clusters
         self.is_draining = False
         self.has_failed = False
+        self.overload = Overload()
 
     def is_alive(self) -> bool:
         """Return whether the time of all clusters advances, or is paused on request. Call it from the event loop."""
@@ -48,6 +50,8 @@ class GatewayHealth:
         excluded:    checks that are ignored
         has_details: False leaves out names and reasons, which can contain addresses
         """
+        if self.overload.is_present and Check.OBSERVING not in excluded:
+            return False, [OVERLOADED]  # it explains the other problems
         if reason := self._why_not_serving():
             return False, [reason]
         problems = {name: one.problems for name, one in self.readiness().items()}
