@@ -13,7 +13,8 @@ _LATE_S: Final = 0.05
 """A response waits for the loop several times, so it is then late enough for its member to seem slow."""
 OVERLOADED: Final = (
     "The gateway cannot keep up, so it finds faults late, and members can seem slow. "
-    "Give it a core of its own, set status_period_s = 2 in [cluster], or split the clusters among several gateways."
+    "Give it a core of its own, or split the clusters among several gateways. "
+    "If it polls every second, set status_period_s = 2 in [cluster]."
 )
 
 _log = logging.getLogger(__name__)

@@ -66,6 +66,7 @@ machine. None of this is a timed test.
     connections, state, journal and alerts. If the gateway skips polls because the machine is busy, its processor time
     is scaled up to all that were due. The growth is that of three monitors in 30 virtual minutes; by then, the
     graphs and caches are full. A member's cost is what it takes more than unwatched, divided by the number of names.
+    With more than 40 clusters, the gateway [polls half as often](gateway.md#many-clusters).
     The targets are 1 % of a core per cluster, and 400 MiB for 100. That takes two idle cores; on a busy machine, choose
     fewer with `HELIOS_BENCH_CLUSTERS=20`.
 11. Two gateways watch that etcd under ten names, and a follower is killed: the mean time until the webhook has the
