@@ -144,7 +144,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         range_ns=(since_ns - margin_ns, until_ns + margin_ns),
         why="" if rule is None else _why(incident, rule, is_lasting=is_lasting),
         impact=_impact(incident, until_ns - since_ns, is_lasting=is_lasting),
-        marks=() if rule is None else _marks(incident, rule, later_ns),
+        marks=() if rule is None else _marks(incident, rule, later_ns, state),
         evidence=_evidence(incident, state),
         steps=(*(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps),
         graphs=_graphs(incident, rule, state),
@@ -291,7 +291,7 @@ def _later_cause_ns(incident: Incident) -> int | None:
     return own_ns if is_later and RULES[incident.cause].rank < RULES["crash_loop"].rank else None
 
 
-def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[TimelineMark, ...]:
+def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterState) -> tuple[TimelineMark, ...]:
     since_ns, outage, over_ns = incident.since_ns, incident.outage, incident.over_ns
 
     def mark(at_ns: int, template: str) -> TimelineMark:
@@ -305,9 +305,12 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None) -> tuple[Timeli
     elif later_ns is not None:
         marks += [TimelineMark(since_ns, "The first member was lost"), mark(later_ns, rule.begins)]
     elif rule.begins:
-        # The time of a loss is that of the last sign of life.
+        # The time of a loss is that of the last sign of life, unless a gateway has reported the loss, which is later.
+        is_direct = any(one.capabilities.is_own_process for one in state.observers.values())
         is_loss = rule.begins.startswith("{nodes}")
-        marks.append(mark(since_ns, rule.begins)._replace(more="after this time" * is_loss))
+        marks.append(
+            mark(since_ns, rule.begins)._replace(more=f"{'after' if is_direct else 'around'} this time" * is_loss)
+        )
     last = []
     if rule.ends and over_ns is not None:
         is_plain = incident.is_planned or incident.times > 1

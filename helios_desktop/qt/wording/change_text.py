@@ -84,7 +84,7 @@ def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
     match event.type, event.body:
         case "node_unreachable", NodeReach(reason=reason):
             is_stopped = reason.startswith("it is stopped")
-            return (f"{subject} stopped", "") if is_stopped else (f"{subject} became unreachable:", reason)
+            return (f"{subject} stopped responding", "") if is_stopped else (f"{subject} became unreachable:", reason)
         case "node_reachable" | "status_resumed", _:
             return f"{subject} {'was reachable' if event.type == 'node_reachable' else 'reported'} again", ""
         case "connection_lost", ConnectionEvent(cause=cause):

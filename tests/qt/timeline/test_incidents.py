@@ -337,7 +337,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
     )
     assert sentences(timeline) == ["node1 was partitioned. Writes continued., 41 s, 4 events", "Monitoring started."]
     assert timeline.lines(0) == [
-        "node1, the leader, stopped",
+        "node1, the leader, stopped responding",
         "node2 became candidate, term 2",
         "node2 became leader, term 2",
         "node1 restarted",
@@ -349,7 +349,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
 
 def test_incident_without_events_lists_the_moments_of_its_story(timeline: Incidents) -> None:
     timeline.add(incident(10, until_s=51))
-    assert timeline.lines(0) == ["node1 lost contact after this time", "node1 took part again"]
+    assert timeline.lines(0) == ["node1 lost contact around this time", "node1 took part again"]
     assert timeline.model.number_at(timeline.model.index(1, 0, timeline.model.index(0, 0))) == 0
 
 

@@ -61,7 +61,7 @@ RULE = Rule(
     resolved="replication was slow at {nodes}{duration} ({detail})",
     why="messages to and from {who} take too long, and the cause is {detail}",
     begins="Round trips became slow",
-    ends="Round trips were back to normal",
+    ends="New round trips were fast again",
     advice=(
         Step(
             "Check the disk{pl} of {nodes}.", "Each entry is written before it is confirmed.", ON_HOST + "iostat -x 1 5"

@@ -114,5 +114,6 @@ RULE = Rule(
             "Check the system log for an out-of-memory kill.",
             command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
         ),
+        Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
     ),
 )
