@@ -6,6 +6,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.evidence import quorum_of
+from helios_desktop.core.cluster.role_history import rename_role_spans
 from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
 from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange
 from helios_desktop.core.model.observation import Observation
@@ -114,7 +115,7 @@ def _with_members(state: ClusterState, members: Members) -> ClusterState:
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
     """Take new names, addresses and roles from a list. An etcd member gets its name when it first starts."""
     names = {one.member_id: one for one in listed.values() if one.member_id}
-    members, changes, incidents = {}, state.changes, state.open_incidents
+    members, changes, incidents, spans = {}, state.changes, state.open_incidents, state.role_spans
     for node, known in state.members.items():
         new = names.get(known.member_id) or listed.get(node) or known
         if new.is_started < known.is_started or (not is_current and new.is_started == known.is_started):
@@ -125,6 +126,7 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
             is_learner = role.value is Role.LEARNER
         members[new.id] = replace(new, address=new.address or known.address, is_learner=is_learner)
         if new.id != node:
+            spans = rename_role_spans(spans, node, new.id)
             changes = tuple(replace(one, node=new.id) if one.node == node else one for one in changes)
             incidents = tuple(
                 replace(one, nodes=tuple(sorted({*one.nodes, new.id} - {node}))) if node in one.nodes else one
@@ -132,7 +134,7 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
             )
     if members == state.members:
         return state
-    return replace(_with_members(state, members), changes=changes, open_incidents=incidents)
+    return replace(_with_members(state, members), changes=changes, open_incidents=incidents, role_spans=spans)
 
 
 def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:

@@ -75,6 +75,15 @@ def update_role_spans(
     return spans if updated == spans else updated
 
 
+def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:
+    """Move the spans of a member to its new name, after those of a removed member that had this name."""
+    if old not in spans:
+        return spans
+    earlier = (span for span in spans.get(new, ()) if span.since_ns < spans[old][0].since_ns)
+    others = {name: own for name, own in spans.items() if name != old}
+    return others | {new: (*earlier, *spans[old])[-MAX_ROLE_SPANS:]}
+
+
 def _present_term(member: MemberHealth, node: NodeState | None, health: ClusterHealth) -> int | None:
     if member.role is Role.UNKNOWN:
         return None

@@ -1,10 +1,14 @@
 """The members of the cluster, and how they are added and removed."""
 
+import pytest
+
 from helios_desktop.core.cluster.health import Reachability
+from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.model.messages import PeerChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from tests.core.cluster.reporting import viewed, watched
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, latency, peer, three_live, types
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def test_pushed_peer_change_updates_the_members_immediately() -> None:
@@ -119,3 +123,19 @@ def test_member_that_was_just_added_again_is_not_unreachable() -> None:
     seen = {"node2": scene.now_ns // NS, "node3": START_S}
     scene.frame("node1", "latency", latency(*(peer(node) | {"last_contact_unix": s} for node, s in seen.items())))
     assert viewed(scene).health.members["node3"].reachability is Reachability.UNKNOWN
+
+
+@pytest.mark.parametrize("name", ["learner-by-snapshot", "replace-member"])
+def test_role_history_follows_a_member_that_gets_its_name(name: str) -> None:
+    observations = read_run(RECORDINGS / f"{name}{SUFFIX}").product
+    projection = blank_projection(observations[0].received_ns)
+    begins_ns: dict[str, int] = {}
+    for observation in observations:
+        projection.apply(observation)
+        begins_ns |= {node: spans[0].since_ns for node, spans in projection.state.role_spans.items()}
+    state = projection.state
+    assert len(begins_ns) == len(state.members) + 1
+    assert state.role_spans.keys() == state.members.keys()
+    for node, member in state.members.items():
+        kept_ns = {span.since_ns for span in state.role_spans[node]}
+        assert {begins_ns[node], begins_ns.get(member.member_id, begins_ns[node])} <= kept_ns

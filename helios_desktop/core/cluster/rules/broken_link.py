@@ -30,7 +30,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         absent = {one for one in facts.members if not _took_part(facts, one, since_ns, settled_ns)}
         absent |= {one for one, observer in facts.evidence.valid.items() if observer.report.reported_ns <= before.at_ns}
         if node not in absent and missing > len(absent):
-            text = f"{node} misses {plural(missing - len(absent), 'link')} to members that run."
+            text = f"{node} has no connection to {plural(missing - len(absent), 'running member')}."
             yield Finding(nodes=(node,), text=text, evidence=report.measured, since_ns=since_ns)
 
 

@@ -10,6 +10,20 @@ from helios_desktop.core.model.timestamps import NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
+    found, leader = list(_followers_without_entries(facts)), facts.leadership.leader
+    yield from found
+    # Then nothing singles out the followers: the leader is at one end of each path that fails.
+    if leader is not None and found and len(found) == len(facts.members) - 1:
+        yield Finding(
+            nodes=(leader,),
+            text=f"No follower gets the entries of {leader}.",
+            evidence=facts.evidence.observers[leader].report.measured,
+            since_ns=found[0].since_ns,
+            is_probable=True,
+        )
+
+
+def _followers_without_entries(facts: Facts) -> Iterator[Finding]:
     leader = facts.leadership.leader
     led = None if leader is None else facts.evidence.status(leader)
     if leader is None or led is None:
@@ -46,14 +60,14 @@ RULE = Rule(
     condition=_find,
     rank=31,
     label="Losing packets",
-    active="packets to {nodes} are {probably}lost",
-    resolved="packets to {nodes} were {probably}lost{duration}",
+    active="packets to or from {nodes} are {probably}lost",
+    resolved="packets to or from {nodes} were {probably}lost{duration}",
     why="heartbeats reach {who}, but the larger packets with entries {probably}do not",
     begins="Entries stopped arriving",
     ends="Entries arrived again",
     advice=(
         Step(
-            "Send a large packet from the leader's machine to {host}.",
+            "Send a large packet to {host} from the machines of the other members.",
             "If only small ones arrive, the MTU is too high for a tunnel or a switch on the way.",
             "ping -c 3 -M do -s 1472 {host}",
         ),
@@ -67,7 +81,7 @@ RULE = Rule(
         ),
         Step(
             "Check that large packets arrive now.",
-            "Run this on the leader's machine.",
+            "Run this on the machines of the other members.",
             "ping -c 3 -M do -s 1472 {host}",
         ),
     ),
