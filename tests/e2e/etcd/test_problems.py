@@ -74,7 +74,8 @@ async def test_full_database_is_critical_until_it_is_defragmented_and_the_alarm_
         await until(lambda: monitor.state.health.level in (Health.HEALTHY, Health.DEGRADED))
         await cluster.fill_quota()
         await until(lambda: ("no_space", False) in causes(incidents))
-        assert monitor.state.health.headline == "Writes are refused (full database)"
+        # The size of the database is in the metrics, which can come after the alarm.
+        await until(lambda: monitor.state.health.headline == "Writes are refused (full database)")
         await cluster.free_quota()
         await until(lambda: ("no_space", True) in causes(incidents))
         await until(lambda: all(one.cause in OF_BUSY_MACHINE for one in monitor.state.health.findings))
