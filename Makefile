@@ -15,7 +15,7 @@ export HELIOS_ETCD HELIOS_NATS HELIOS_PROMETHEUS
 
 help:
 	@echo "make demo     open the app on a local demo cluster (without a display: in this terminal)"
-	@echo "make test     run lint, types, import contracts and all tests; under five minutes on two cores"
+	@echo "make test     run lint, types, import contracts and all tests; about ten minutes on two cores"
 	@echo "make test-pythons  run all tests with the oldest and the newest supported Python"
 	@echo "make test-lowest   run all tests with the lowest versions of packages that pyproject.toml allows"
 	@echo "make etcd     download etcd from Debian; without it, the tests that watch a real etcd cluster are skipped"
