@@ -375,7 +375,7 @@ class Port:
         runner, self._runner = self._runner, None
         if server is not None:
             # asyncio would leak a connection that it has accepted, but not yet attached to the server (gh-109564).
-            with contextlib.suppress(NotImplementedError):
+            with contextlib.suppress(NotImplementedError):  # the loop of Windows has no readers
                 asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
             try:
                 await asyncio.sleep(0)

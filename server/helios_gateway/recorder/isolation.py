@@ -14,7 +14,7 @@ def isolate_blocking_calls(loop: asyncio.AbstractEventLoop) -> None:
     """Give the loop enough threads, and look up each host name independently of the others."""
     loop.set_default_executor(ThreadPoolExecutor(MAX_THREADS))
     # On the loop, because aiohttp uses it too: for Helios clusters, and for the webhook.
-    loop.getaddrinfo = _Lookups().getaddrinfo  # type: ignore[method-assign]
+    loop.getaddrinfo = _Lookups().getaddrinfo  # type: ignore[method-assign]  # a loop has no hook for this
 
 
 class _Lookups:
