@@ -1,7 +1,7 @@
 """`helios-desktop SOURCE` with neither a display nor a terminal: headline, members and incidents, at each change."""
 
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from typing import Final, TextIO
 
 from helios_desktop.cli.event_lines import line_start
@@ -26,14 +26,15 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
 
     There is a new paragraph if the headline, the verdict on writes, a member or an incident changes.
     """
-    incidents = deque(_incident_lines(monitor.log.events(0)), maxlen=MAX_INCIDENTS)
+    incidents = deque[str](maxlen=MAX_INCIDENTS)
+    _add_incidents(incidents, monitor.log.events(0))
 
     def make_listener(output: Output) -> Listener:
         shown: object = None
 
         def listener(observation: Observation, events: tuple[Event, ...]) -> None:
             nonlocal shown
-            incidents.extend(_incident_lines(events))
+            _add_incidents(incidents, events)
             if observation.kind is not Kind.TICK:
                 return
             state = monitor.state
@@ -56,10 +57,13 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
     return await print_live(monitor, make_listener, for_s, out=out, err=err)
 
 
-def _incident_lines(events: Iterable[Event]) -> Iterator[str]:
+def _add_incidents(lines: deque[str], events: Iterable[Event]) -> None:
+    """Add their lines, except for a change that the last line shows already, or that the line of the end will."""
     for event in events:
         if isinstance(event.body, Incident):
-            yield f"{line_start(event.at_ns, event.severity, None, is_coloured=False)} {escaped_line(summary(event))}"
+            text = escaped_line(summary(event))
+            if event.type != "incident_changed" or not (event.body.back_ns or (lines and lines[-1].endswith(text))):
+                lines.append(f"{line_start(event.at_ns, event.severity, None, is_coloured=False)} {text}")
 
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
