@@ -224,6 +224,16 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     used_bytes:      the part of it that has data. New data fills the rest first
     round_trips_ms:  by name, to the peers that responded, if it published a new value
     snapshot_ms:     how long it took to save a snapshot, on average; None if it saved none
+    memory_bytes:    the resident memory of its process, with the parts of the database that are mapped
+    open_files:      its open files and connections, of which it can have `max_open_files`
+    keys:            how many exist now, without their old versions
+    watchers:        those of its own clients; slow_watchers: those of them that are behind
+    compact_revision: up to which the history is compacted, or is being compacted; 0 if it never was
+    compaction_steps: the batches in which it deleted old versions. They blocked writes for `compaction_ms` in all
+    compactions:     how many it finished; index_pause_ms: how long those took that it finished in its index
+    puts, put_bytes: the keys that were written through any member, and their size with their values
+    client_bytes:    what it sent to clients: the responses to `reads`, `watch_responses` with `watch_events`, and
+                     `backup_parts`, among others
     """
 
     at_ns: int
@@ -245,6 +255,24 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     is_receiving_snapshot: bool = False
     round_trips_ms: tuple[tuple[str, float], ...] = ()
     snapshot_ms: float | None = None
+    memory_bytes: int | None = None
+    open_files: int | None = None
+    max_open_files: int | None = None
+    keys: int | None = None
+    watchers: int | None = None
+    slow_watchers: int | None = None
+    compact_revision: int | None = None
+    compaction_steps: int = 0
+    compaction_ms: int = 0
+    compactions: int = 0
+    index_pause_ms: int = 0
+    puts: int = 0
+    put_bytes: int = 0
+    client_bytes: int = 0
+    reads: int = 0
+    watch_responses: int = 0
+    watch_events: int = 0
+    backup_parts: int = 0
 
 
 class Certificate(Struct, frozen=True, gc=False):

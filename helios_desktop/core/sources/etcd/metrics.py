@@ -28,6 +28,40 @@ class _Histogram(NamedTuple):
     slow_ms: float
 
 
+class _Field(NamedTuple):
+    """A metric that becomes a field of `Measurement` as it is. It can be missing, and is ignored if it is impossible.
+
+    digits: it is rounded to so many significant digits, since noise makes a recording large
+    """
+
+    field: str
+    is_gauge: bool
+    digits: int = 3
+
+
+_MESSAGES: Final = 'grpc_server_msg_sent_total{{grpc_method="{}",grpc_service="etcdserverpb.{}",grpc_type="{}"}}'
+_COMPACT_REVISION: Final = "etcd_debugging_mvcc_compact_revision"
+FIELDS: Final = {
+    "process_resident_memory_bytes": _Field("memory_bytes", is_gauge=True),
+    "process_open_fds": _Field("open_files", is_gauge=True, digits=4),
+    "process_max_fds": _Field("max_open_files", is_gauge=True, digits=19),
+    "etcd_debugging_mvcc_keys_total": _Field("keys", is_gauge=True, digits=4),
+    "etcd_debugging_mvcc_watcher_total": _Field("watchers", is_gauge=True),
+    "etcd_debugging_mvcc_slow_watcher_total": _Field("slow_watchers", is_gauge=True),
+    _COMPACT_REVISION: _Field("compact_revision", is_gauge=True, digits=19),
+    "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_sum": _Field("compaction_ms", is_gauge=False),
+    "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds_count": _Field("compaction_steps", is_gauge=False),
+    "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds_count": _Field("compactions", is_gauge=False),
+    "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds_sum": _Field("index_pause_ms", is_gauge=False),
+    "etcd_debugging_mvcc_total_put_size_in_bytes": _Field("put_bytes", is_gauge=False, digits=2),
+    "etcd_mvcc_put_total": _Field("puts", is_gauge=False, digits=2),
+    "etcd_debugging_mvcc_events_total": _Field("watch_events", is_gauge=False, digits=2),
+    "etcd_network_client_grpc_sent_bytes_total": _Field("client_bytes", is_gauge=False, digits=2),
+    _MESSAGES.format("Range", "KV", "unary"): _Field("reads", is_gauge=False, digits=2),
+    _MESSAGES.format("Watch", "Watch", "bidi_stream"): _Field("watch_responses", is_gauge=False, digits=2),
+    _MESSAGES.format("Snapshot", "Maintenance", "server_stream"): _Field("backup_parts", is_gauge=False),
+}
+"""By the name of the metric. A line here and a field in `Measurement` are all that a rule needs to read another."""
 _HISTOGRAMS: Final = (
     _Histogram("WAL fsync", "etcd_disk_wal_fsync_duration_seconds", 10, 128),
     _Histogram("backend commit", "etcd_disk_backend_commit_duration_seconds", 25, 256),
@@ -50,9 +84,10 @@ SNAPSHOT_SECONDS: Final = "etcd_debugging_snap_save_total_duration_seconds_sum"
 _ROUND_TRIPS: Final = "etcd_network_peer_round_trip_time_seconds_count"
 _ROUND_TRIP_SECONDS: Final = "etcd_network_peer_round_trip_time_seconds_sum"
 _STARTED: Final = "process_start_time_seconds"
-GAUGES: Final = (PENDING, SIZE, USED, QUOTA, DEFRAGMENTING, RECEIVING_SNAPSHOT, _STARTED)
+_PLAIN_GAUGES: Final = (PENDING, SIZE, USED, QUOTA, DEFRAGMENTING, RECEIVING_SNAPSHOT, _STARTED)
+GAUGES: Final = (*_PLAIN_GAUGES, *(name for name, one in FIELDS.items() if one.is_gauge))
 _NAMES: Final = (
-    *GAUGES,
+    *_PLAIN_GAUGES,
     SYNCS,
     SYNC_SECONDS,
     LATE_HEARTBEATS,
@@ -67,13 +102,14 @@ _NAMES: Final = (
 _LIMIT: Final = r"[0-9]{1,9}(?:\.[0-9]{1,20})?"
 _NAME: Final = (
     rf'(?:{"|".join(_NAMES)})(?:\{{(?:From|To)="[0-9a-f]{{1,16}}"\}})?'
+    rf"|{'|'.join(map(re.escape, FIELDS))}"
     rf'|(?:{"|".join(histogram.family for histogram in _HISTOGRAMS)})_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}'
 )
 _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
 MAX_LINES: Final = 100_000
 """The metrics usually have 2 000."""
 _MAX_USED: Final = 1_000
-"""A member has about 50 of the metrics that are used, and five more for each peer that it ever had."""
+"""A member has about 70 of the metrics that are used, and five more for each peer that it ever had."""
 _CLOCK_TOLERANCE_S: Final = 2.0
 _LAST_LIMIT_S: Final = 8.192
 
@@ -85,7 +121,8 @@ Metrics = Mapping[str, float]
 class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
     """What is recorded of a response to `/metrics`.
 
-    values:      the gauges, and how much each counter rose since the last response. Zeros are left out
+    values:      the gauges, and how much each counter rose since the last response. Zeros are left out, except
+                 for the gauges in `FIELDS`
     interval_ms: the time since the last response; None if there was none from this process
     uptime_s:    how long the process has been running; None if that is unknown
     """
@@ -116,6 +153,10 @@ def read_metrics(text: str, member_id: str = "") -> Metrics:
         raise ValueError(f"the metrics have more than {MAX_LINES} lines")
     lines = list(islice(_USED_LINE.finditer(f"\n{text}\n"), _MAX_USED + 1))
     found = {line[1]: float(line[2]) for line in lines}
+    if found.get(_COMPACT_REVISION) == -1:  # it was never compacted
+        found[_COMPACT_REVISION] = 0
+    # etcd's counts of watchers can fall below zero, and the limit of open files can be infinite.
+    found = {name: value for name, value in found.items() if name not in FIELDS or 0 <= value < MAX_INT64 / 2}
     if not all(0 <= value < MAX_INT64 for value in found.values()) or not 0 < len(lines) <= _MAX_USED:
         raise ValueError("no metrics of etcd")
     return found
@@ -125,7 +166,11 @@ def scrape_of(
     before: Metrics | None, after: Metrics, *, took_ms: float, interval_ms: float, now_s: int | None
 ) -> Scrape:
     """Return what is new in `after`. `now_s` is the member's own clock, from which its uptime follows."""
-    gauges = {name: value for name, value in after.items() if name.startswith(GAUGES) and value}
+    gauges = {
+        name: _rounded(name, value)
+        for name, value in after.items()
+        if name.startswith(GAUGES) and (value or name in FIELDS)
+    }
     started_s = gauges.pop(_STARTED, None)
     uptime_s = None if started_s is None or now_s is None else max(0, round(now_s - started_s))
     if before is None:
@@ -135,8 +180,17 @@ def scrape_of(
     is_young = uptime_s is not None and uptime_s <= interval_ms / 1000 + _CLOCK_TOLERANCE_S
     if any(value < 0 for value in counted.values()) or (is_young and started_s != before.get(_STARTED)):
         return Scrape(took_ms, gauges, None, uptime_s, has_restarted=True)
-    increase = {name: round(value, 6) for name, value in counted.items() if value}
+    increase = {name: _rounded(name, round(value, 6)) for name, value in counted.items() if value}
     return Scrape(took_ms, gauges | increase, interval_ms, uptime_s)
+
+
+def _rounded(name: str, value: float) -> float:
+    return float(f"{value:.{FIELDS[name].digits}g}") if name in FIELDS else value
+
+
+def fields_of(scrape: Scrape) -> dict[str, int]:
+    """Return the values of `FIELDS` that it has, by the name of their field."""
+    return {FIELDS[name].field: round(value) for name, value in scrape.values.items() if name in FIELDS}
 
 
 def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:

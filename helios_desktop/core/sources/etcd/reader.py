@@ -264,6 +264,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         round_trips_ms=tuple((name, round_trips[peer]) for peer, name in names.items() if peer in round_trips),
         snapshot_ms=1000 * scrape.values.get(metrics.SNAPSHOT_SECONDS, 0) / snapshots if snapshots else None,
     )
+    measurement = replace(measurement, **metrics.fields_of(scrape))
     growth = report.growth
     if measurement.used_bytes is not None and (not growth or at_ns - growth[-1][0] >= GROWTH_PERIOD_NS):
         growth = (*growth[1 - _MAX_GROWTH_SAMPLES :], (at_ns, measurement.used_bytes))

@@ -11,6 +11,7 @@ from helios_desktop.core.sources.etcd.metrics import (
     Metrics,
     Scrape,
     disk_writes,
+    fields_of,
     read_metrics,
     scrape_of,
 )
@@ -63,3 +64,16 @@ def test_clock_that_was_set_is_no_restart() -> None:
 def test_impossible_metrics_are_refused(value: str) -> None:
     with pytest.raises(ValueError, match=r"no metrics of etcd|could not convert"):
         read_metrics(f"{ID}{QUOTA} 1\n{FAILED} {value}")
+
+
+def test_optional_metrics_are_rounded_and_unknown_if_they_are_impossible() -> None:
+    lines = (
+        "process_resident_memory_bytes 1.23456789e+08",
+        "process_max_fds 1.8446744073709552e+19",
+        "etcd_debugging_mvcc_watcher_total 0",
+        "etcd_debugging_mvcc_slow_watcher_total -2",
+        "etcd_debugging_mvcc_compact_revision -1",
+        'grpc_server_msg_sent_total{grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"} 7',
+    )
+    scrape = between({}, read_metrics(ID + "\n".join(lines)))
+    assert fields_of(scrape) == {"memory_bytes": 123_000_000, "watchers": 0, "compact_revision": 0, "reads": 7}
