@@ -10,8 +10,15 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
 
     file, number: where it is; the first line has the number 1
     at_ns:        its time by the clock of its member
-    fields:       those that `messages.py` lists for its `msg`. Of a request, only the prefix of its key is left
-    count:        how many lines of one second it stands for, as the worst of them
+    level:        etcd's, or "systemd" for what systemd or the kernel says about its process. A panic or fatal error
+                  of Go's runtime has the level "panic" and its first line as `msg` ("panic: …"). If the envelope
+                  of such a line has no time, it has that of the line before
+    fields:       those that `messages.py` lists. Lists are joined with commas; booleans are "true" or "false". Of a
+                  request, only `operation` and `key` (a prefix) are left; of a response, `response size` and
+                  `response count`
+    count:        how many similar lines it stands for, as the worst of them, or else the first. They are from one
+                  second, unless the log is very long
+    span_ns:      the times of the first and the last of these lines; None if `count` is 1
     """
 
     file: str
@@ -21,6 +28,17 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
     msg: str
     fields: Mapping[str, str | int | float] = {}
     count: int = 1
+    span_ns: tuple[int, int] | None = None
+
+    @property
+    def first_ns(self) -> int:
+        """Return the time of the first line that it stands for."""
+        return self.span_ns[0] if self.span_ns else self.at_ns
+
+    @property
+    def last_ns(self) -> int:
+        """Return the time of the last line that it stands for."""
+        return self.span_ns[1] if self.span_ns else self.at_ns
 
 
 class LogFile(Struct, frozen=True, gc=False):
@@ -28,7 +46,8 @@ class LogFile(Struct, frozen=True, gc=False):
 
     host:       the machine according to the envelope, "" if that is unknown. There is a `LogFile` for each
     lines:      in the order of the file
-    seconds:    the ranges of whole seconds since the epoch in which etcd wrote any line, also one that was not kept
+    seconds:    the ranges of whole seconds since the epoch in which etcd wrote any line, also one that was not kept.
+                In a very long log, the shortest gaps are closed
     total:      how many lines of etcd it has; unreadable: how many seem to be etcd's, but are damaged
     """
 

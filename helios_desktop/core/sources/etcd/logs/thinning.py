@@ -1,0 +1,99 @@
+"""Merges similar lines, so that a log of any length needs bounded memory. Pure.
+
+The most frequent kinds of lines are merged first, and floods before events. So a rare line always stays as it is.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.sources.etcd.logs.line import LogLine
+from helios_desktop.core.sources.etcd.logs.messages import CAMPAIGN, ROLE, Kind, kind_of
+
+_SECOND_NS: Final = 1_000_000_000
+_OTHER: Final = Kind()
+_Ranked = tuple[object, float, LogLine]
+
+
+def fair_share(sizes: Iterable[int], limit: int) -> int:
+    """Return the largest size to which all larger ones must be cut, so that the sum is within the limit."""
+    ordered = sorted(sizes)
+    for index, size in enumerate(ordered):
+        share = limit // (len(ordered) - index)
+        if size > share:
+            return max(share, 1)
+        limit -= size
+    return ordered[-1] if ordered else 1
+
+
+def thinned(lines: Sequence[LogLine], limit: int) -> tuple[list[LogLine], dict[Kind, int]]:
+    """Return about `limit` lines at most, in order, and for each kind that was merged the seconds per line."""
+    kinds: dict[Kind, list[_Ranked]] = defaultdict(list)
+    roles = 0
+    for line in sorted(lines, key=_number):
+        kind = kind_of(line.msg, line.level) or _OTHER
+        roles += kind is ROLE
+        if kind is CAMPAIGN:
+            # Campaigns are only merged if the member did not follow or lead between them.
+            kinds[kind].append(((roles, "became" in line.msg), 0, line))
+        else:
+            same, badness = kind.rank({**line.fields, "msg": line.msg}) if kind.rank else (line.msg, 0)
+            kinds[kind].append((same, badness, line))
+    events = [len(ranked) for kind, ranked in kinds.items() if not kind.rank]
+    for_floods = max(limit - sum(events), limit // 4)
+    flood_share = fair_share((len(ranked) for kind, ranked in kinds.items() if kind.rank), for_floods)
+    event_share = fair_share(events, limit - limit // 4)
+    kept: list[LogLine] = []
+    windows: dict[Kind, int] = {}
+    for kind, ranked in kinds.items():
+        share = flood_share if kind.rank else event_share
+        if len(ranked) <= share:
+            kept += (line for _, _, line in ranked)
+        else:
+            windows[kind], groups = _grouped(ranked, share)
+            kept += map(_merged, groups)
+    return sorted(kept, key=_number), windows
+
+
+def _number(line: LogLine) -> int:
+    return line.number
+
+
+def _grouped(ranked: list[_Ranked], limit: int) -> tuple[int, Iterable[list[_Ranked]]]:
+    """Return the shortest window in seconds that leaves at most `limit` groups of similar lines, and the groups."""
+    if len({same for same, _, _ in ranked}) > limit // 2:
+        ranked = [(None, badness, line) for _, badness, line in ranked]
+    window = 1
+    slots = {(same, line.at_ns // _SECOND_NS) for same, _, line in ranked}
+    while len(slots) > limit:
+        window *= 2
+        slots = {(same, slot // 2) for same, slot in slots}
+    groups: dict[object, list[_Ranked]] = defaultdict(list)
+    for one in ranked:
+        groups[one[0], one[2].at_ns // _SECOND_NS // window].append(one)
+    return window, groups.values()
+
+
+def _merged(group: list[_Ranked]) -> LogLine:
+    if len(group) == 1:
+        return group[0][2]
+    lines = [line for _, _, line in group]
+    span_ns = min(line.first_ns for line in lines), max(line.last_ns for line in lines)
+    return replace(max(group, key=lambda one: one[1])[2], count=sum(line.count for line in lines), span_ns=span_ns)
+
+
+def joined_ranges(ranges: Iterable[tuple[int, int]], limit: int) -> list[tuple[int, int]]:
+    """Return ranges of seconds in order and without overlap. The shortest gaps are closed until `limit` are left."""
+    joined, gap = sorted(ranges), 1
+    while True:
+        ranges, joined = joined, []
+        for first, last in ranges:
+            if joined and first - joined[-1][1] <= gap:
+                joined[-1] = joined[-1][0], max(last, joined[-1][1])
+            else:
+                joined.append((first, last))
+        if len(joined) <= max(limit, 1):
+            return joined
+        gap *= 2
