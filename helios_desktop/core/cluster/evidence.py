@@ -8,7 +8,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.role_history import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, Role
+from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, ProvedCondition, Role
 from helios_desktop.core.model.timestamps import NS
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2
@@ -39,6 +39,7 @@ class Evidence:
     quorum:       how many of them are a majority
     is_partial:   there may be more members than are known
     cut_off_ns:   a peer that is silent, but still reports to the monitor, counts as slow until this time has passed
+    conditions:   what the sources have themselves proved about present members or the cluster, by cause
     """
 
     def __init__(self, state: ClusterState) -> None:
@@ -62,6 +63,11 @@ class Evidence:
         self.voters = frozenset(node for node, one in state.members.items() if not one.is_learner) - dropped
         self.quorum = quorum_of(len(self.voters))
         self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
+        self.conditions: dict[str, list[ProvedCondition]] = {}
+        for observer in state.observers.values():
+            for condition in observer.report.conditions:
+                if all(node in state.members for node in condition.nodes):
+                    self.conditions.setdefault(condition.cause, []).append(condition)
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
 
     def paced(self, duration_ns: int) -> int:

@@ -4,7 +4,7 @@ Health, incidents, alerts, advice, their stories, the graphs and `docs/rules.md`
 """
 
 import math
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
 from dataclasses import dataclass
 from enum import Enum, auto
@@ -15,11 +15,13 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
 from helios_desktop.core.cluster.round_trips import find_intervals
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import as_sentence, members_text
 
 ON_HOST: Final = "ssh {host} "
+_LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 
 
 class Scope(Enum):
@@ -136,7 +138,7 @@ class Rule:
         explained: the members for which a better cause was found
         """
         merged: dict[tuple[object, ...], Finding] = {}
-        for found in map(self._with_clues, self.condition(facts)):
+        for found in map(self._with_clues, (*self._find_proved(facts), *self.condition(facts))):
             is_cause = self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes
             if is_cause and explained >= set(found.nodes):
                 continue
@@ -151,6 +153,20 @@ class Rule:
                     clues=first.clues + found.clues,
                 )
         return [self.describe(found) for found in merged.values()]
+
+    def _find_proved(self, facts: Facts) -> Iterator[Finding]:
+        """Yield what a source has itself proved, if it has this cause."""
+        for one in facts.evidence.conditions.get(self.name, ()):
+            yield Finding(
+                nodes=one.nodes,
+                text=one.text,
+                level=_LEVELS.get(one.severity, Health.HEALTHY),
+                evidence=next(iter(one.evidence), None),
+                since_ns=one.since_ns,
+                is_probable=one.is_probable,
+                detail=one.detail,
+                value=one.value,
+            )
 
     def _with_clues(self, found: Finding) -> Finding:
         if found.clues:

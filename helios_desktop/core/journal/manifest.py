@@ -49,6 +49,7 @@ class Manifest(Struct, frozen=True):
     notes:         number of bookmarks and notes
     program:       the version that wrote it; for a journal, in its last run
     created_ns:    when it was saved; for a journal, when its first run began
+    remarks:       if it was made from log files: sentences about what was read, and what is missing
     """
 
     format: int
@@ -64,6 +65,7 @@ class Manifest(Struct, frozen=True):
     notes: int
     program: str
     created_ns: Int64
+    remarks: tuple[str, ...] = ()
 
 
 _decode: Final = msgspec.json.Decoder(Manifest).decode
@@ -97,6 +99,7 @@ def find_manifest(reader: JournalReader) -> Manifest:
         len(reader.notes()),
         runs[-1].program if runs else "",
         runs[0].started_ns if runs else 0,
+        tuple(meta.get("remarks", "").splitlines()),
     )
 
 

@@ -12,6 +12,7 @@ from typing import Annotated, Final, Generic, TypeVar
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.messages import (
     LAST_TIME_S,
     MAX_TEXT,
@@ -305,6 +306,29 @@ class Restart(Struct, frozen=True, gc=False):
     new_uptime_ns: int | None = None
 
 
+class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
+    """What a source has itself proved, from something that no rule reads. It holds until the source takes it back.
+
+    cause:    the name of a rule, which has the sentences and the advice for it
+    nodes:    the members that it is about; none for the cluster
+    text:     a sentence with the evidence, in the present tense
+    evidence: the observations that show it, the best one first
+    since_ns: when it began; None if that is unknown
+    severity: NOTICE for a note, CRITICAL if writes are stopped or data may be lost
+    detail:   what was measured, in a few words; value: the number in it
+    """
+
+    cause: str
+    nodes: tuple[str, ...] = ()
+    text: str
+    evidence: tuple[Observation, ...] = ()
+    since_ns: int | None = None
+    is_probable: bool = False
+    severity: Severity = Severity.WARNING
+    detail: str = ""
+    value: float | None = None
+
+
 class MemberReport(Struct, frozen=True, gc=False):
     """Everything that one server has reported about its member. A part that did not change stays the same object.
 
@@ -326,6 +350,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     latency:      of its RPCs, as a leader or candidate
     metrics:      the latest value of each custom metric
     data_hashes:  its hashes from the last data comparisons, oldest first
+    conditions:   what the source has itself proved. They count even if the member does not report
     """
 
     node: str | None = None
@@ -352,6 +377,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     metrics: Sourced[CustomMetrics] | None = None
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
+    conditions: tuple[ProvedCondition, ...] = ()
 
     def has_role(self, role: Role) -> bool:
         """Return whether `role` is the last role that was reported, and the member was not stopped since."""

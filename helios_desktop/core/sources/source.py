@@ -5,7 +5,7 @@ into the report of a member (`core/model/report.py`), live and in a replay alike
 """
 
 import random
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -180,6 +180,27 @@ class LocalAccess:
     problem: str = ""
 
 
+class FilesError(Exception):
+    """Files cannot be read, or have nothing about a cluster. Its text is the state, the cause and the next step."""
+
+
+@dataclass(frozen=True)
+class FileContents:
+    """What files say about the past of a cluster.
+
+    observations: in the order of time, at least one
+    remarks:      sentences about what was read, what is missing, and what was corrected
+    """
+
+    cluster: str
+    observations: Iterable[Observation]
+    remarks: tuple[str, ...] = ()
+
+
+OnProgress = Callable[[int, int], None]
+"""Takes how many bytes were read, and how many there are, or 0 if that is unknown. It may raise to cancel."""
+
+
 @dataclass(frozen=True)
 class Source:
     """A kind of cluster.
@@ -197,6 +218,7 @@ class Source:
     compares_data: its sessions are `ComparingSession`s
     max_bytes_per_minute: what one server can add to the journal. An etcd member in an incident adds a tenth of this
     finds_members: its sessions call `on_members`, and respect `earlier`
+    read_files:    blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`
     """
 
     name: str
@@ -212,3 +234,4 @@ class Source:
     compares_data: bool = False
     max_bytes_per_minute: int = 2_000_000
     finds_members: bool = False
+    read_files: Callable[[Sequence[Path], OnProgress], FileContents] | None = None

@@ -8,12 +8,20 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import CheckpointError, restore, store
-from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation, Phase, connection_observation
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
 from helios_desktop.core.model.report import (
     Capabilities,
     ListedMember,
     MemberReport,
     MemberStatus,
+    ProvedCondition,
     Sourced,
     with_status,
 )
@@ -31,10 +39,12 @@ class Memory(Struct, frozen=True):
 
 
 def read(memory: Memory, report: MemberReport, observation: Observation, _others: Sequence[Memory]) -> Reading[Memory]:
-    """Read a response that consists of a node and a cluster id."""
+    """Read a response that consists of a node, a cluster id, and the members that are frozen."""
     if observation.kind is not Kind.REST:
         return Reading(memory, report)
-    node, cluster_id = observation.text.split()
+    node, cluster_id, *faults = observation.text.split()
+    conditions = (ProvedCondition(cause="frozen", nodes=(one,), text="So.", evidence=(observation,)) for one in faults)
+    report = replace(report, conditions=tuple(conditions))
     report = replace(report, node=node, cluster_id=cluster_id, members=Sourced(MEMBERS, observation))
     status = MemberStatus(observation.received_ns, observation.received_ns)
     return Reading(Memory((*memory.texts, observation.text)), with_status(report, status, observation))
@@ -71,3 +81,13 @@ def test_checkpoint_restores_the_memory_with_the_type_of_its_source(scene: Scene
     for wrong in (replace(scene.observer("a:1"), source="gone"), replace(scene.observer("a:1"), memory={"texts": 1})):
         with pytest.raises(CheckpointError):
             restore(store(replace(scene.state, observers={"a:1": wrong})))
+
+
+def test_condition_that_a_source_proves_is_a_finding_until_it_is_taken_back(scene: Scene) -> None:
+    scene.text("a:1", "a orders b stranger", Kind.REST)
+    scene.see(tick(scene.now_ns))
+    assert [(one.cause, one.nodes, one.text) for one in scene.state.health.findings] == [("frozen", ("b",), "So.")]
+    assert [one.cause for one in scene.state.open_incidents] == ["frozen"]
+    scene.text("a:1", "a orders", Kind.REST)
+    scene.see(tick(scene.now_ns))
+    assert not scene.state.health.findings

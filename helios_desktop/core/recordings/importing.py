@@ -1,0 +1,70 @@
+"""Makes a recording from observations that were not recorded live, such as those from log files."""
+
+import time
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from itertools import chain
+from pathlib import Path
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.journal.files import RecordingError, new_recording
+from helios_desktop.core.journal.manifest import Manifest
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.recordings.reprocess import RunWriter
+from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.source import FilesError, OnProgress
+from helios_desktop.core.system.version import program_version
+
+
+@dataclass(frozen=True)
+class Imported:
+    """A recording that was made from log files."""
+
+    manifest: Manifest
+
+    @property
+    def remarks(self) -> tuple[str, ...]:
+        """Sentences for the user about what was read, what is missing, and what was corrected."""
+        return self.manifest.remarks
+
+
+def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Imported:
+    """Read log files, and write the recording `out`. This blocks. Raises `RecordingError`.
+
+    paths: files, folders or archives; `-` is standard input
+    """
+    read_files = next(source.read_files for source in SOURCES.values() if source.read_files is not None)
+    last = (0, 0)
+
+    def report(done: int, total: int) -> None:
+        nonlocal last
+        last = done, total
+        on_progress(done, total)
+
+    try:
+        contents = read_files(paths, report)
+    except FilesError as error:
+        raise RecordingError(str(error)) from error
+    meta = {"cluster": contents.cluster, "remarks": "\n".join(contents.remarks)}
+    with new_recording(out) as new:
+        # The progress is repeated, so that the caller can still cancel.
+        write_run(Writer(new.connection), meta, contents.observations, lambda _count: on_progress(*last))
+        return Imported(new.finish(program_version(), time.time_ns()))
+
+
+def write_run(
+    writer: Writer, meta: Mapping[str, str], observations: Iterable[Observation], step: Callable[[int], None]
+) -> ClusterProjection:
+    """Fold and write at least one observation as a complete run. Return what is known at its end."""
+    rest = iter(observations)
+    first = next(rest)
+    projection = blank_projection(first.received_ns, 1)
+    writer.describe(meta)
+    writer.begin_run(first.received_ns, projection.log.start, program_version(), FOLD_VERSION)
+    run = RunWriter(writer, projection, step)
+    run.add(chain([first], rest))
+    run.finish()
+    writer.end_run(projection.state.now_ns)
+    return projection
