@@ -1,6 +1,6 @@
 """Generates docs/rules.md from the declarations of the rules."""
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from importlib import import_module
 from typing import Final
 
@@ -13,48 +13,93 @@ HEAD: Final = """\
 # Rules
 
 Each incident has a cause, which is the name of the rule that explains it best. The rules are listed in that order: one
-that comes earlier explains more. A rule finds nothing in a cluster whose servers do not report what it needs.
+that comes earlier explains more. A rule finds nothing in a cluster whose servers do not report what it reads.
+An *effect* is an incident only while no cause is known. A *condition* is an incident of its own, whatever else happens.
+*Planned work* has no alert.
 
-In the advice, words in capitals stand for your values. Commands with `etcdctl` are only shown for etcd, and need your
-usual options for addresses and certificates. A command for the machine of a member gets `ssh HOST`
-in front if its host is known. The program never runs any of them.
+In the advice, words in capitals stand for your values. In the program, `etcdctl` has the address and the certificates
+of your connection, and a command for a member's machine has `ssh HOST` in front. The program never runs any of them.
 """
+MIXIN_HEAD: Final = """\
+## The alerts of etcd's mixin
+
+etcd's own alerts for Prometheus (`contrib/mixin` in etcd 3.6), and the rules that cover the same faults.
+
+| alert | rules | remark |
+|---|---|---|"""
+MIXIN_ALERTS: Final = {
+    "etcdMembersDown": "",
+    "etcdInsufficientMembers": "",
+    "etcdNoLeader": "",
+    "etcdHighNumberOfLeaderChanges": "Elections that are minutes apart are each noted, but send no alert.",
+    "etcdHighNumberOfFailedGRPCRequests": (
+        "Known as noise: it also counts watches that clients end. Failed writes are in `slow_writes`."
+    ),
+    "etcdGRPCRequestsSlow": (
+        "Only for writes. The time of all requests needs `--metrics=extensive`, which is off by default."
+    ),
+    "etcdMemberCommunicationSlow": "",
+    "etcdHighNumberOfFailedProposals": "",
+    "etcdHighFsyncDurations": "",
+    "etcdHighCommitDurations": "",
+    "etcdDatabaseQuotaLowSpace": "",
+    "etcdExcessiveDatabaseGrowth": "",
+    "etcdDatabaseHighFragmentationRatio": (
+        "Known as noise: new data fills the free space first. Near the quota, `low_space` advises a defragmentation."
+    ),
+}
+"""Each with a remark, which it needs if no rule names it in `mixin_alerts`."""
 _WORDS: Final = {
+    **{name: name.upper() for name in ("host", "member_id", "other_id", "endpoint")},
+    **CAPABILITIES.programs,
     "nodes": "MEMBER",
     "ends": "HOST and the other members",
     "node": "MEMBER",
     "peers": "the other members",
-    "at": "the incident began",
+    "at": "the time of the incident",
+    "period": "-S SINCE -U UNTIL",
+    "pl": "",
 }
-_SCOPES: Final = {
-    Scope.CAUSE: "",
-    Scope.EFFECT: "It is an incident of its own only while no cause is known.",
-    Scope.CONDITION: "It is an incident of its own, whatever else happens.",
-}
+_SCOPES: Final = {Scope.CAUSE: "", Scope.EFFECT: "effect", Scope.CONDITION: "condition"}
 
 
 def rules_page() -> str:
     """Return the page."""
-    return "\n".join([HEAD, *map(_section, rules.RULES.values())])
+    return "\n".join([HEAD, *map(_section, rules.RULES.values()), MIXIN_HEAD, *map(_mixin_row, MIXIN_ALERTS), ""])
+
+
+def fires(rule: Rule) -> str:
+    """Return when a rule fires: the docstring of its file, on one line."""
+    return " ".join((import_module(f"{rules.__name__}.{rule.name}").__doc__ or "").split())
+
+
+def counterparts(alert: str) -> list[str]:
+    """Return the names of the rules that cover an alert of the mixin."""
+    return [rule.name for rule in rules.RULES.values() if alert in rule.mixin_alerts]
 
 
 def _section(rule: Rule) -> str:
-    names = ("host", "member_id", "other_id", "endpoint")
-    words = {**_WORDS, **{name: name.upper() for name in names}, **CAPABILITIES.programs, "period": "-S SINCE -U UNTIL"}
-    words["pl"] = ""
     headline = rule.describe(Finding(nodes=("MEMBER",), text="", detail="…")).headline
+    kind = "planned work" if rule.is_planned else _SCOPES[rule.scope]
     graphs = ", ".join(graph.title for graph in rule.graphs if isinstance(graph, Graph))
-    notes = [_SCOPES[rule.scope], "It counts as planned work, without an alert." * rule.is_planned]
-    lines = [f"## `{rule.name}`", "", f"> {headline}", "", import_module(f"{rules.__name__}.{rule.name}").__doc__ or ""]
-    lines += [*filter(None, notes), *([f"Graphs: {graphs}."] if graphs else []), ""]
-    lines += _steps(rule.advice, words)
-    if rule.review:
-        lines += ["", "When it is over:", "", *_steps(rule.review, words)]
+    lines = [
+        f"## `{rule.name}`",
+        "",
+        f"*{headline}*" + f" ({kind})" * bool(kind),
+        "",
+        f"- **Reads** {rule.reads}." + f" Graphs: {graphs}." * bool(graphs),
+        f"- **Fires:** {fires(rule)}",
+        f"- **Do:** {' '.join(_steps(rule.advice))}",
+    ]
     return "\n".join([*lines, ""])
 
 
-def _steps(steps: Sequence[Step], words: Mapping[str, str]) -> Iterator[str]:
+def _steps(steps: Sequence[Step]) -> Iterator[str]:
     for number, step in enumerate(steps, 1):
-        yield f"{number}. {step.what} {step.why}".format_map(words).rstrip()
-        if step.command:
-            yield f"   `{step.command.removeprefix(ON_HOST).format_map(words)}`"
+        text, command = f"({number}) {step.what} {step.why}".rstrip(), step.command.removeprefix(ON_HOST)
+        yield (f"{text} `{command}`" if command else text).format_map(_WORDS)
+
+
+def _mixin_row(alert: str) -> str:
+    names = ", ".join(f"`{name}`" for name in counterparts(alert))
+    return f"| `{alert}` | {names or 'none'} | {MIXIN_ALERTS[alert]} |"

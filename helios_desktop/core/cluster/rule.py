@@ -88,11 +88,13 @@ def has_round_trips(facts: Facts, node: str) -> bool:
 
 @dataclass(frozen=True, kw_only=True)
 class Rule:
-    """A rule. Its name, which is the cause of its incidents, is that of its file.
+    """A rule. Its name, which is the cause of its incidents, is that of its file, whose docstring says when it fires.
 
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
     members: `{is}`, `{was}`, `{has}`, `{its}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, and `{where}`.
 
+    reads:      the signals that its condition uses, as a phrase for `docs/rules.md`
+    mixin_alerts: the alerts of etcd's monitoring mixin to which it is a counterpart
     rank:       of two findings, the one with the lower rank explains more
     label:      a few words for the tile of a member
     active:     the headline, and the sentence of an open incident; resolved: that of one that is over
@@ -112,6 +114,8 @@ class Rule:
 
     name: str
     condition: Condition
+    reads: str = ""
+    mixin_alerts: Sequence[str] = ()
     scope: Scope = Scope.CAUSE
     rank: int
     label: str

@@ -61,6 +61,7 @@ def _counts_links(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="broken_link",
     condition=_find,
+    reads="the bytes of the heartbeats on each member's links",
     rank=32,
     label="Links fail",
     active="links of {nodes} fail",

@@ -31,6 +31,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="caught_up",
     condition=_find,
+    reads="the role and the lag of each member",
     scope=Scope.CONDITION,
     rank=70,
     label="Can be promoted",

@@ -50,6 +50,7 @@ def _has_certificate(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="certificate",
     condition=_find,
+    reads="the certificate on each member's client port",
     scope=Scope.CONDITION,
     rank=64,
     label="Certificate expires",

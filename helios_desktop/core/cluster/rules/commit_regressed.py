@@ -34,6 +34,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="commit_regressed",
     condition=_find,
+    reads="the commit index and the uptime of each member",
     rank=7,
     label="Commit index fell",
     active="the commit index of {nodes} fell below {detail}",

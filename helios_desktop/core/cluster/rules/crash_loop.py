@@ -1,4 +1,4 @@
-"""A member is restarted again and again."""
+"""A member was restarted three times within 5 min."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -30,6 +30,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="crash_loop",
     condition=_find,
+    reads="the uptime of each member",
     rank=10,
     label="Crash loop",
     active="{nodes} {is} in a crash loop ({detail})",

@@ -102,6 +102,7 @@ def _is_compared(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="data_differs",
     condition=_find,
+    reads="the revisions and applied indices, the alarms, and the hashes of a data comparison",
     scope=Scope.CONDITION,
     rank=3,
     label="Different data",

@@ -25,6 +25,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="data_lost",
     condition=_find,
+    reads="the term and the commit index before and after a restart",
     rank=1,
     label="Data lost",
     active="{nodes} lost data",

@@ -24,6 +24,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="defragmentation",
     condition=_find,
+    reads="whether a member reports a defragmentation in its metrics",
     rank=13,
     label="Defragmentation",
     active="{nodes} {is} being defragmented",

@@ -63,6 +63,7 @@ def _works(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="disk_hangs",
     condition=_find,
+    reads="each member's log syncs, the bytes that it sends, and the writes that wait",
     rank=22,
     label="Hung disk",
     active="the disk{pl} of {nodes} {probably}hang{s}",

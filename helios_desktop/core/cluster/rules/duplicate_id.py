@@ -23,6 +23,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="duplicate_id",
     condition=_find,
+    reads="the id, the role and the member list that each address reports",
     scope=Scope.CONDITION,
     rank=4,
     label="Duplicate id",

@@ -1,4 +1,4 @@
-"""Leadership changes again and again, although no leader has stopped."""
+"""There were three elections within a minute, although no leader has stopped."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -56,6 +56,8 @@ def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool
 RULE = Rule(
     name="flapping",
     condition=_find,
+    reads="the elections, and the restarts of the leaders",
+    mixin_alerts=("etcdHighNumberOfLeaderChanges",),
     scope=Scope.CONDITION,
     rank=50,
     label="Unstable leadership",

@@ -23,6 +23,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="forced_cluster",
     condition=_find,
+    reads="the member lists",
     rank=6,
     label="Dropped",
     active="a new cluster was forced, without {nodes}",

@@ -32,6 +32,7 @@ def _was_refused(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="frozen",
     condition=_find,
+    reads="the contact between the leader and each member, and the monitor's own connections",
     rank=24,
     label="Frozen",
     active="{nodes} {is} {probably}frozen",

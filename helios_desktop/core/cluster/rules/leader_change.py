@@ -32,6 +32,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="leader_change",
     condition=_find,
+    reads="the role, the leader and the term that each member reports",
+    mixin_alerts=("etcdHighNumberOfLeaderChanges",),
     scope=Scope.EFFECT,
     rank=99,
     label="New leader",

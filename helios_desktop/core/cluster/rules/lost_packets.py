@@ -58,6 +58,7 @@ def _gets_entries(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="lost_packets",
     condition=_find,
+    reads="the log syncs and the commit index of the leader and its followers, and the bytes that they send",
     rank=31,
     label="Losing packets",
     active="packets to or from {nodes} are {probably}lost",

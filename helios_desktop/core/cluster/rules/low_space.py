@@ -77,6 +77,8 @@ def _percent(report: MemberReport) -> float | None:
 RULE = Rule(
     name="low_space",
     condition=_find,
+    reads="the size of each database, its growth, and its quota",
+    mixin_alerts=("etcdDatabaseQuotaLowSpace",),
     scope=Scope.CONDITION,
     rank=62,
     label="Nearly full",

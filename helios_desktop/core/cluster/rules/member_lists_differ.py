@@ -1,4 +1,4 @@
-"""Members disagree on the member list for longer than a change takes to spread (Raft paper §6)."""
+"""Members disagree on the member list for 6 s, which is longer than a change takes to spread (Raft paper §6)."""
 
 from collections.abc import Iterator
 from itertools import combinations
@@ -33,6 +33,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="member_lists_differ",
     condition=_find,
+    reads="the member list of each member",
     scope=Scope.CONDITION,
     rank=66,
     label="Member lists differ",

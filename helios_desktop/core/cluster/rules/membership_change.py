@@ -50,6 +50,7 @@ def _was_learner(facts: Facts, node: str, since_ns: int) -> bool:
 RULE = Rule(
     name="membership_change",
     condition=_find,
+    reads="the member lists",
     scope=Scope.CONDITION,
     rank=12,
     label="Membership change",

@@ -20,6 +20,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="no_leader",
     condition=_find,
+    reads="the role and the leader that each member reports",
+    mixin_alerts=("etcdNoLeader", "etcdInsufficientMembers"),
     scope=Scope.EFFECT,
     rank=90,
     label="No leader",

@@ -38,6 +38,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="no_space",
     condition=_find,
+    reads="the alarms, the size of each database, and its quota",
+    mixin_alerts=("etcdDatabaseQuotaLowSpace",),
     rank=5,
     label="No space",
     active="writes are refused ({detail})",

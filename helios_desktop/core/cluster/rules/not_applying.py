@@ -43,6 +43,7 @@ def _reports_status(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="not_applying",
     condition=_find,
+    reads="the commit index and the applied index of each member",
     rank=36,
     label="Applies nothing",
     active="{nodes} {is} not applying entries",

@@ -1,4 +1,4 @@
-"""A member that refused connections accepts them again, but does not respond. It runs, and cannot finish its start."""
+"""A member that refused connections accepts them again, but has not responded for 15 s. It cannot finish its start."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -36,6 +36,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="not_ready",
     condition=_find,
+    reads="the contact between the leader and each member, and the monitor's own connections",
     rank=19,
     label="Not ready",
     active="{nodes} {is} {probably}stuck after a restart",

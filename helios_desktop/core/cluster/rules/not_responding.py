@@ -21,6 +21,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="not_responding",
     condition=_find,
+    reads="the contact between the leader and each member, and the monitor's own connections",
     rank=45,
     label="Takes no part",
     active="{nodes} run{s}, but take{s} no part",

@@ -1,4 +1,4 @@
-"""A member was added a while ago, and has never run."""
+"""A member was added at least a minute ago, and has never run."""
 
 from collections.abc import Iterator
 
@@ -20,6 +20,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="not_started",
     condition=_find,
+    reads="the member lists",
     rank=14,
     label="Not started",
     active="{nodes} {was} added, but {has} {probably}not been started",

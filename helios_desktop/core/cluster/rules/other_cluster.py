@@ -23,6 +23,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="other_cluster",
     condition=_find,
+    reads="the cluster id that each address reports",
     scope=Scope.CONDITION,
     rank=60,
     label="Another cluster",

@@ -1,4 +1,4 @@
-"""A member applies entries more slowly than they are committed, although its disk is fast."""
+"""A member applies entries more slowly than they are committed, although its log syncs take less than 50 ms."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -40,6 +40,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="overload",
     condition=_find,
+    reads="the commit index and the applied index of each member, and how long its log syncs take",
     rank=38,
     label="Overloaded",
     active="{nodes} {is} {probably}overloaded",

@@ -41,6 +41,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="packet_loss",
     condition=_find,
+    reads="the leader's counts of requests that worked and failed, per follower",
     rank=33,
     label="Losing packets",
     active="{nodes} {is} {probably}losing packets",

@@ -1,4 +1,4 @@
-"""Members are restarted one after the other, as in an upgrade."""
+"""Members are restarted one after the other, at most 2 min apart, as in an upgrade."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -73,6 +73,7 @@ def _started_ns(facts: Facts, restart: MemberChange) -> int:
 RULE = Rule(
     name="rolling_restart",
     condition=_find,
+    reads="the uptime of each member",
     rank=11,
     label="Rolling restart",
     active="rolling restart of {nodes}",

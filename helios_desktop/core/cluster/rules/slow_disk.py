@@ -1,4 +1,4 @@
-"""At least three of the recent writes to a member's disk were slow, and at least 1 % of them."""
+"""At least three recent writes to a member's disk, and 1 % of them, took over 128 ms (WAL) or 256 ms (database)."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -102,6 +102,8 @@ def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
 RULE = Rule(
     name="slow_disk",
     condition=_find,
+    reads="the histograms of each member's WAL fsyncs and backend commits",
+    mixin_alerts=("etcdHighFsyncDurations", "etcdHighCommitDurations"),
     rank=28,
     label="Slow disk",
     active="{nodes} {probably}{has} a slow disk",

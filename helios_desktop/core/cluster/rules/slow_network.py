@@ -1,4 +1,4 @@
-"""The messages of a member arrive, but so late that writes wait, or that the others act as if it were lost."""
+"""Writes wait for 0.5 s although the disks are fast, or a member's messages are so late that it seems to be lost."""
 
 from collections.abc import Iterator
 from typing import Final
@@ -31,6 +31,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="slow_network",
     condition=_find,
+    reads="the writes that wait, the log syncs, and how late each member's reports arrive",
     rank=40,
     label="Slow",
     active="{nodes} {is} {probably}slow to respond",

@@ -1,4 +1,4 @@
-"""Round trips from the leader take far longer than usual. They include the network and the disks at both ends."""
+"""Round trips from the leader take far longer than usual, or 350 ms. They include the disks at both ends."""
 
 from collections.abc import Iterator
 from statistics import median
@@ -55,6 +55,7 @@ def _applies_late(facts: Facts, node: str, since_ns: int) -> bool:
 RULE = Rule(
     name="slow_replication",
     condition=_find,
+    reads="the round trips of the leader's requests",
     rank=39,
     label="Slow",
     active="replication is slow at {nodes} ({detail})",

@@ -1,4 +1,4 @@
-"""Writes are applied, but they wait or partly fail."""
+"""Writes are applied, but they wait for 0.5 s or more, or partly fail."""
 
 from collections.abc import Iterator
 
@@ -22,6 +22,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="slow_writes",
     condition=_find,
+    reads="the indices and revisions of the members, and the writes that wait or fail",
+    mixin_alerts=("etcdHighNumberOfFailedProposals", "etcdGRPCRequestsSlow"),
     scope=Scope.EFFECT,
     rank=93,
     label="Writes wait",

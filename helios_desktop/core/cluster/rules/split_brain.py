@@ -58,6 +58,7 @@ def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
 RULE = Rule(
     name="split_brain",
     condition=_find,
+    reads="the role, the term and the member list of each member",
     rank=2,
     label="Split brain",
     active="split brain: {nodes} each claim leadership",

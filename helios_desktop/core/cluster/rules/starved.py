@@ -1,4 +1,4 @@
-"""A member responds late even to requests that need no disk, so its process probably gets too little processor time."""
+"""A member responds 125 ms late even to requests that need no disk, so it probably gets too little processor time."""
 
 from collections.abc import Iterator
 
@@ -30,6 +30,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="starved",
     condition=_find,
+    reads="how long each member takes to send its status and its metrics",
     rank=26,
     label="Starved",
     active="{nodes} {is} {probably}starved of CPU",

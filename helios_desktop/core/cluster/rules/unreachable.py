@@ -17,6 +17,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="unreachable",
     condition=_find,
+    reads="the contact between the leader and each member",
+    mixin_alerts=("etcdMembersDown",),
     rank=45,
     label="Unreachable",
     active="{nodes} {is} unreachable",

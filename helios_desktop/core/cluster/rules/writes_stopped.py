@@ -20,6 +20,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="writes_stopped",
     condition=_find,
+    reads="the indices and revisions of the members, and the writes that wait or fail",
+    mixin_alerts=("etcdHighNumberOfFailedProposals",),
     scope=Scope.EFFECT,
     rank=91,
     label="Blocked",

@@ -1,0 +1,12 @@
+"""Each rule declares what docs/rules.md says about it."""
+
+from helios_desktop.core.cluster.rules import RULES
+from tests.docs.rules import MIXIN_ALERTS, fires
+
+
+def test_each_rule_says_what_it_reads_when_it_fires_and_what_to_do() -> None:
+    assert [rule.name for rule in RULES.values() if not (rule.reads and fires(rule) and rule.advice)] == []
+
+
+def test_rules_name_only_alerts_that_the_mixin_has() -> None:
+    assert {alert for rule in RULES.values() for alert in rule.mixin_alerts} <= MIXIN_ALERTS.keys()
