@@ -44,11 +44,13 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
 class LogFile(Struct, frozen=True, gc=False):
     """One file, or one entry of an archive. It can contain the lines of several members, one after the other or mixed.
 
-    host:       the machine according to the envelope, "" if that is unknown. There is a `LogFile` for each
+    host:       the machine according to the envelope, "" if that is unknown; or else the pod. There is a `LogFile`
+                for each, and for each etcd on it
     lines:      in the order of the file
     seconds:    the ranges of whole seconds since the epoch in which etcd wrote any line, also one that was not kept.
                 In a very long log, the shortest gaps are closed
     total:      how many lines of etcd it has; unreadable: how many seem to be etcd's, but are damaged
+    remark:     sentences for the user about this file ("It is …"): why it was skipped, or what is uncertain in it
     """
 
     name: str
@@ -57,3 +59,4 @@ class LogFile(Struct, frozen=True, gc=False):
     seconds: tuple[tuple[int, int], ...]
     total: int
     unreadable: int
+    remark: str = ""

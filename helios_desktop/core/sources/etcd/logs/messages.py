@@ -6,7 +6,6 @@ The texts are those of etcd 3.4 to 3.6. Lines of the levels in `SEVERE` are kept
 import re
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from functools import lru_cache
 from typing import Any, Final
 
 Fields = Mapping[str, Any]
@@ -39,8 +38,10 @@ class Kind:
 
 
 def _flood(*same: str, worst: str = "") -> Kind:
+    names = ("local-member-id", *same)
+
     def rank(fields: Fields) -> tuple[object, float]:
-        return tuple(map(fields.get, same)), duration_ns(fields.get(worst)) if worst else 0
+        return tuple(map(fields.get, names)), duration_ns(fields.get(worst)) if worst else 0
 
     return Kind(rank)
 
@@ -63,7 +64,6 @@ def _rank_rejection(fields: Fields) -> tuple[object, float]:
 
 
 _EVENTS: Final = """
-starting an etcd server
 starting etcd server
 starting local member
 restarting local member
@@ -128,7 +128,9 @@ same compact revision then hashes must match
 80% of file descriptors are used
 """
 
+START: Final = Kind()
 MESSAGES: Final[Mapping[str, Kind]] = {
+    "starting an etcd server": START,
     **{message: Kind() for message in _EVENTS.strip().splitlines()},
     "request stats": Kind(_rank_request),
     "apply request took too long": _flood("prefix", worst="took"),
@@ -142,6 +144,7 @@ MESSAGES: Final[Mapping[str, Kind]] = {
     "message exceeded backend quota; raising alarm": _flood(),
     "serving /health false due to an alarm": _flood("alarm"),
     "serving /health false; no leader": _flood(),
+    "failed to get file descriptor usage": _flood(),
     "compact tree index": _flood(),
     "finished scheduled compaction": _flood(worst="took"),
     "failed to publish local member to cluster through raft": _flood(),
@@ -174,27 +177,25 @@ CAMPAIGN: Final = Kind(lambda fields: (fields["msg"], 0))
 ROLE: Final = Kind()
 """What ends a campaign."""
 _OTHER_ERROR: Final = Kind(lambda fields: (fields["msg"], 0))
+_OPEN_FILES: Final = _flood()
 _FATAL: Final = Kind()
 
 _ID: Final = "[0-9a-f]{1,16}"
-_PATTERNS: Final = tuple(
-    (re.compile(pattern), kind)
-    for pattern, kind in (
-        (rf"{_ID} became (?:leader|follower) at term ", ROLE),
-        (rf"{_ID} (?:became (?:pre-)?candidate|is starting a new election) at term ", CAMPAIGN),
-        (rf"raft\.node: {_ID} (?:elected|changed|lost) leader ", Kind()),
-        (rf"newRaft {_ID} ", Kind()),
-        (rf"{_ID} switched to configuration ", Kind()),
-        (rf"{_ID} stepped down to follower ", Kind()),
-        (rf"{_ID} \[term \d+\] (?:received MsgTimeoutNow|starts to transfer leadership) ", Kind()),
-        (rf"{_ID} \[term: \d+\] received a \w+ message with higher term ", Kind()),
-        (rf"{_ID} \[logterm: [^\]]*\] (?:cast|rejected|ignored) Msg", _flood("msg")),
-        (rf"{_ID} \[logterm: [^\]]*\] sent Msg", _flood("msg")),
-        (rf"{_ID} received Msg(?:Pre)?VoteResp ", _flood("msg")),
-        (rf"{_ID} no leader at term ", _flood("msg")),
-        (r".{0,200}too many open files", _flood()),
-    )
+_PATTERNS: Final = (
+    (rf"{_ID} became (?:leader|follower) at term ", ROLE),
+    (rf"{_ID} (?:became (?:pre-)?candidate|is starting a new election) at term ", CAMPAIGN),
+    (rf"raft\.node: {_ID} (?:elected|changed|lost) leader ", Kind()),
+    (rf"newRaft {_ID} ", Kind()),
+    (rf"{_ID} switched to configuration ", Kind()),
+    (rf"{_ID} stepped down to follower ", Kind()),
+    (rf"{_ID} \[term \d+\] (?:received MsgTimeoutNow|starts to transfer leadership) ", Kind()),
+    (rf"{_ID} \[term: \d+\] received a \w+ message with higher term ", Kind()),
+    (rf"{_ID} \[logterm: [^\]]*\] (?:cast|rejected|ignored) Msg", _flood("msg")),
+    (rf"{_ID} \[logterm: [^\]]*\] sent Msg", _flood("msg")),
+    (rf"{_ID} received Msg(?:Pre)?VoteResp ", _flood("msg")),
+    (rf"{_ID} no leader at term ", _flood("msg")),
 )
+_ANY_PATTERN: Final = re.compile("|".join(f"({pattern})" for pattern, _ in _PATTERNS))
 
 FIELDS: Final = frozenset(
     """
@@ -221,14 +222,17 @@ def kind_of(message: str, level: str) -> Kind | None:
     """Return the kind of a line, or None if it is not kept."""
     if level in SEVERE and level != "error":
         return _FATAL
-    return known_kind(message) or (_OTHER_ERROR if level == "error" else None)
+    if kind := known_kind(message):
+        return kind
+    if "too many open files" in message:
+        return _OPEN_FILES
+    return _OTHER_ERROR if level == "error" else None
 
 
 def known_kind(message: str) -> Kind | None:
     """Return the kind of a message that is listed here, whatever its level."""
-    return MESSAGES.get(message) or _matching_kind(message[:250])
-
-
-@lru_cache(maxsize=4096)
-def _matching_kind(message: str) -> Kind | None:
-    return next((kind for pattern, kind in _PATTERNS if pattern.match(message)), None)
+    if kind := MESSAGES.get(message):
+        return kind
+    if found := _ANY_PATTERN.match(message):
+        return _PATTERNS[(found.lastindex or 0) - 1][1]
+    return None

@@ -37,9 +37,9 @@ def thinned(lines: Sequence[LogLine], limit: int) -> tuple[list[LogLine], dict[K
         roles += kind is ROLE
         if kind is CAMPAIGN:
             # Campaigns are only merged if the member did not follow or lead between them.
-            kinds[kind].append(((roles, "became" in line.msg), 0, line))
+            kinds[kind].append(((roles, line.msg.rpartition(" ")[0]), 0, line))
         else:
-            same, badness = kind.rank({**line.fields, "msg": line.msg}) if kind.rank else (line.msg, 0)
+            same, badness = kind.rank({**line.fields, "msg": line.msg}) if kind.rank else (_subject(line), 0)
             kinds[kind].append((same, badness, line))
     events = [len(ranked) for kind, ranked in kinds.items() if not kind.rank]
     for_floods = max(limit - sum(events), limit // 4)
@@ -55,6 +55,10 @@ def thinned(lines: Sequence[LogLine], limit: int) -> tuple[list[LogLine], dict[K
             windows[kind], groups = _grouped(ranked, share)
             kept += map(_merged, groups)
     return sorted(kept, key=_number), windows
+
+
+def _subject(line: LogLine) -> object:
+    return line.msg, line.fields.get("peer-id"), line.fields.get("error")
 
 
 def _number(line: LogLine) -> int:

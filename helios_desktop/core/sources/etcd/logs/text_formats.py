@@ -1,0 +1,118 @@
+"""Translates etcd's lines that are not JSON into the messages and fields of those that are. Pure."""
+
+import re
+from typing import Any, Final
+
+import msgspec
+
+_CONSOLE: Final = re.compile(
+    r"(?P<ts>\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-][\d:]+))\t(?P<level>[a-z]+)\t(?:(?P<logger>[\w.-]+)\t)?"
+    r"(?P<caller>\S+:\d+)\t(?P<msg>[^\t]*)(?:\t(?P<fields>.*))?"
+)
+_OLD: Final = re.compile(
+    r"(?:raft(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d) (?:([A-Z])[A-Z]+: )?"
+    r"|(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{6}) ([A-Z]) \| ([\w/.]+): )"
+)
+_LEVELS: Final = {"C": "fatal", "F": "fatal", "E": "error", "W": "warn", "D": "debug"}
+
+# A name in angle brackets is a field.
+_OLD_MESSAGES: Final = {
+    "etcd Version: <etcd-version>": "starting an etcd server",
+    "name = <name>": "starting an etcd server",
+    "data dir = <data-dir>": "starting an etcd server",
+    "heartbeat = <heartbeat-interval>": "starting an etcd server",
+    "election = <election-timeout>": "starting an etcd server",
+    "initial advertise peer URLs = <initial-advertise-peer-urls>": "starting an etcd server",
+    "initial cluster = <initial-cluster>": "starting an etcd server",
+    "starting member <local-member-id> in cluster <cluster-id>": "starting local member",
+    "restarting member <local-member-id> in cluster <cluster-id> at <>": "restarting local member",
+    "forcing restart of member <local-member-id> in cluster <cluster-id> at <>": "forcing restart member",
+    "published <local-member-attributes> to cluster <cluster-id>": "published local member to cluster through raft",
+    "publish error: <error>": "failed to publish local member to cluster through raft",
+    "ready to serve client requests": "ready to serve client requests",
+    "received <signal> signal, shutting down...": "received signal; shutting down",
+    "the data-dir used by this member must be removed.": "data-dir used by this member must be removed",
+    "added member <recovered-remote-peer-id> [<recovered-remote-peer-urls>] to cluster <cluster-id> from store": (
+        "recovered/added member from store"
+    ),
+    "added member <added-peer-id> [<added-peer-peer-urls>] to cluster <cluster-id>": "added member",
+    "removed member <removed-remote-peer-id> from cluster <cluster-id>": "removed member",
+    "promote member <promoted-member-id> in cluster <cluster-id>": "promote member",
+    "<local-member-id> starts leadership transfer from <current-leader-member-id> to <transferee-member-id>": (
+        "leadership transfer starting"
+    ),
+    "<local-member-id> finished leadership transfer from <old-leader-member-id> to <new-leader-member-id> (<>": (
+        "leadership transfer finished"
+    ),
+    "peer <peer-id> became active": "peer became active",
+    "peer <peer-id> became inactive<>": "peer became inactive (message send to peer failed)",
+    "lost the TCP streaming connection with peer <remote-peer-id> (<stream-reader-type> reader)": (
+        "lost TCP streaming connection with remote peer"
+    ),
+    "established a TCP streaming connection with peer <remote-peer-id> (<stream-reader-type> reader)": (
+        "established TCP streaming connection with remote peer"
+    ),
+    "health check for peer <remote-peer-id> could not connect: <error>": "prober detected unhealthy status",
+    "the clock difference against peer <remote-peer-id> is too high [<clock-drift> <>": "prober found high clock drift",
+    "request cluster ID mismatch (got <remote-peer-cluster-id> want <local-member-cluster-id>)": (
+        "request cluster ID mismatch"
+    ),
+    'rejected connection from "<remote-addr>" (error "<error>", ServerName<>': "rejected connection",
+    "failed to send out heartbeat on time (exceeded the <heartbeat-interval> timeout for <exceeded-duration>, "
+    "to <to>)": (
+        "leader failed to send out heartbeat on time; took too long, leader is overloaded likely from slow disk"
+    ),
+    "sync duration of <took>, expected less than <expected-duration>": "slow fdatasync",
+    '<prefix>request "<request>" with result "<response>" took too long (<took>) to execute': (
+        "apply request took too long"
+    ),
+    "failed to apply request <> to execute, err is <error>": "failed to apply request",
+    "applying raft message exceeded backend quota": "message exceeded backend quota; raising alarm",
+    "alarm <alarm> raised by peer <from>": "alarm raised",
+    "alarm disarmed <>alarm:<alarm> <>": "alarm disarmed",
+    "starting to defragment the storage backend...": "defragmenting",
+    "finished defragmenting the storage backend": "finished defragmenting directory",
+    "finished scheduled compaction at <compact-revision> (took <took>)": "finished scheduled compaction",
+}
+
+
+def _compiled(template: str) -> tuple[re.Pattern[str], list[str]]:
+    first, *parts = re.split("<([a-z-]*)>", template)
+    names, texts = parts[::2], parts[1::2]
+    # A field ends where the next text first occurs. That is never tried again, so the time is linear.
+    fields = "".join(f"(?>(.*?){re.escape(text)})" if text else "(.*)" for text in texts)
+    return re.compile(re.escape(first) + fields), names
+
+
+_TRANSLATIONS: Final = tuple((*_compiled(template), message) for template, message in _OLD_MESSAGES.items())
+
+
+def console_fields(text: str) -> dict[str, Any] | None:
+    """Return the fields of a line of `--log-format=console`, or None if it is none. Raises `ValueError`."""
+    if not (found := _CONSOLE.match(text)):
+        return None
+    fields: dict[str, Any] = found.groupdict("")
+    return msgspec.json.decode(fields.pop("fields") or "{}", type=dict[str, Any]) | fields
+
+
+def old_fields(text: str) -> dict[str, Any] | None:
+    """Return the fields of a line in the text format of etcd 3.4 and earlier, or None if it is none.
+
+    Its `ts` has no time zone. For a line of Raft, it has only whole seconds.
+    """
+    if not (found := _OLD.match(text)):
+        return None
+    raft_time, raft_level, time, level, package = found.groups("")
+    message = text[found.end() :]
+    fields = {"level": _LEVELS.get(level or raft_level, "info"), "ts": time or raft_time.replace("/", "-")}
+    fields |= {"caller": f"{package or 'raft'}/", "msg": message}
+    return fields if raft_time or package == "raft" else fields | (translated(message) or {})
+
+
+def translated(message: str) -> dict[str, Any] | None:
+    """Return today's `msg` and fields for a message of the text format, or None if it does not matter."""
+    for pattern, names, today in _TRANSLATIONS:
+        if found := pattern.fullmatch(message):
+            values = (value.replace('\\"', '"') for value in found.groups())
+            return dict(zip(names, values, strict=True), msg=today)
+    return None
