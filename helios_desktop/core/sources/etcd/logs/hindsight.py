@@ -1,0 +1,102 @@
+"""Reads the history of clusters from their logs. Pure.
+
+`identities` finds out who wrote what, and `clocks` corrects the times. `timelines` reads each member's log alone, and
+`reigns` lays them side by side. The outages follow in `successions`, and the faults in `_faults`.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
+from helios_desktop.core.sources.etcd.logs.entries import Entry, as_id
+from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
+from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, identify, merge_spans
+from helios_desktop.core.sources.etcd.logs.line import LogFile
+from helios_desktop.core.sources.etcd.logs.reigns import Past
+from helios_desktop.core.sources.etcd.logs.stops import Ending, Stops
+from helios_desktop.core.sources.etcd.logs.successions import Succession, find_successions
+from helios_desktop.core.sources.etcd.logs.timelines import Run, Timeline
+from helios_desktop.core.sources.etcd.logs.upkeep import election_faults
+
+
+def read_history(files: Sequence[LogFile]) -> list[LogHistory]:
+    """Return the history of each cluster in the files, the one with most evidence first."""
+    return [_history(cluster) for cluster in identify(files)]
+
+
+def _history(cluster: ClusterLogs) -> LogHistory:
+    correct_clocks(cluster)
+    past = Past(cluster)
+    stops = Stops(past)
+    successions = find_successions(past, stops)
+    steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
+    faults = _faults(past, stops, successions)
+    outages = [one.outage for one in successions if one.outage is not None]
+    return LogHistory(
+        cluster_id=cluster.cluster_id,
+        members=tuple(_members(cluster)),
+        steps=tuple(sorted(steps, key=lambda step: step.at_ns)),
+        faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)),
+        outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
+        remarks=tuple(cluster.remarks),
+    )
+
+
+def _faults(past: Past, stops: Stops, successions: list[Succession]) -> list[LoggedFault]:
+    faults = [stop.fault(past) for stop in stops.all if stop.ending is not Ending.REMOVED]
+    return [*faults, *election_faults(past, successions, faults)]
+
+
+def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
+    """Yield one member per name. One that replaced another continues its history."""
+    ids: dict[str, list[str]] = {}
+    for member, name in cluster.names.items():
+        ids.setdefault(name, []).append(member)
+    for name, members in sorted(ids.items()):
+        logs = sorted((cluster.logs[one] for one in members if one in cluster.logs), key=lambda log: log.covered)
+        last = logs[-1] if logs else MemberLog(members[-1], name, "", [], [], [])
+        covered = merge_spans((span for log in logs for span in log.covered), 0)
+        yield LoggedMember(name, as_id(last.member_id), last.host, tuple(covered), last.offset_ns)
+
+
+def _steps(past: Past, stops: Stops, timeline: Timeline) -> Iterator[RaftStep]:
+    member = timeline.log.member_id
+    ends = {stop.run: stop for stop in stops.by_member[member]}
+    for run in timeline.runs:
+        changes = [(entry.at_ns, entry, None, "") for entry, _config in run.changes]
+        term, leader = None, ""
+        for at_ns, entry, new_term, new_leader in sorted([*run.states, *changes], key=lambda one: one[0]):
+            if new_term is not None:
+                term, leader = new_term, new_leader
+            if term is not None:
+                yield _step(past, member, run, at_ns, entry, (term, leader))
+        stop = ends.get(run)
+        if run.states and (stop is not None or run.end is not None or run is not timeline.runs[-1]):
+            last_ns = max(run.states[-1][0], *(entry.at_ns for entry, _config in run.changes), 0)
+            at_ns = (
+                run.last_ns if stop is None else stop.since_ns if stop.ending is not Ending.UNNOTICED else stop.ended[0]
+            )
+            entry = run.end or (run.last if stop is None else stop.evidence[0])
+            yield _step(past, member, run, max(at_ns, last_ns), entry, None)
+
+
+def _step(past: Past, member: str, run: Run, at_ns: int, entry: Entry, state: tuple[int, str] | None) -> RaftStep:
+    config = past.config(member, at_ns)
+    term, leader = state or (None, "")
+    if state is None:
+        role = Role.UNKNOWN
+    elif leader == member:
+        role = Role.LEADER
+    else:
+        role = Role.LEARNER if member in config.learners else Role.FOLLOWER if leader else Role.CANDIDATE
+    return RaftStep(
+        at_ns=at_ns,
+        member=past.name(member),
+        role=role,
+        term=term,
+        leader=past.name(leader) if leader else None,
+        line=entry.line,
+        members=tuple(sorted({past.name(one) for one in config.members})),
+        learners=tuple(sorted({past.name(one) for one in config.learners})),
+        version=run.version,
+    )

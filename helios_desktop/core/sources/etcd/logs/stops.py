@@ -1,0 +1,196 @@
+"""When the process of a member had ended, by its own log or by those of its peers. Pure."""
+
+import re
+from bisect import bisect_left, bisect_right
+from collections import defaultdict
+from collections.abc import Iterator
+from dataclasses import dataclass
+from enum import Enum
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.logs.entries import Entry, Says
+from helios_desktop.core.sources.etcd.logs.history import LoggedFault
+from helios_desktop.core.sources.etcd.logs.identities import Span
+from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, Past, error_of
+from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVER, Run, Stay, Timeline
+
+_CLOSED: Final = re.compile(r"\bEOF\b|connection reset|connection refused")
+_REFUSED: Final = re.compile("connection refused")
+_RECONNECT_NS: Final = NS // 2
+"""A connection that is back sooner was only replaced. That happens long after a machine is back."""
+
+
+class Ending(Enum):
+    """How a process ended. The value is the sentence about it."""
+
+    SHUT_DOWN = "{name} was shut down in an orderly way."
+    SIGNALLED = "{name} was shut down by a signal, such as SIGTERM."
+    REMOVED = "{name} shut down because it was removed from the cluster."
+    CRASHED = "{name} crashed with an error in its log."
+    KILLED = "{name} was killed or crashed: its connections were closed, and its log has no shutdown."
+    MACHINE_LOST = "{name} ended without a shutdown, and its connections stayed open. Its machine was probably lost."
+    UNNOTICED = "{name} was started again, and its log has no shutdown. It was killed, or its machine was lost."
+    CLOSED = "{name} closed its connections in an orderly way, as in a shutdown."
+    CUT = "The connections of {name} were closed abruptly, as when a process is killed."
+    REFUSING = "{name} refused the connections of its peers."
+
+
+@dataclass(slots=True, eq=False)
+class Stop:
+    """A time in which a member did not run.
+
+    ended:    when its process ended; `since_ns` is the best estimate
+    until_ns: when it ran again
+    """
+
+    member: str
+    ending: Ending
+    ended: Span
+    since_ns: int
+    until_ns: int
+    evidence: list[Entry]
+    run: Run | None = None
+
+    def fault(self, past: Past) -> LoggedFault:
+        """Return it as a fault."""
+        name = past.name(self.member)
+        is_seen_by_peers = self.ending in {Ending.CLOSED, Ending.CUT, Ending.REFUSING}
+        return LoggedFault(
+            cause="stopped",
+            members=(name,),
+            since_ns=self.since_ns,
+            until_ns=None if self.until_ns == NEVER else self.until_ns,
+            text=self.ending.value.format(name=name),
+            lines=tuple(entry.line for entry in self.evidence),
+            is_lost=True,
+            is_probable=is_seen_by_peers,
+            is_begin_seen=self.ended[1] - self.ended[0] < 3 * past.timers(self.member).longest_ns,
+        )
+
+
+class Stops:
+    """The stops of all members, in the order of time."""
+
+    def __init__(self, past: Past) -> None:
+        self._past = past
+        self._closings: dict[str, list[Entry]] = defaultdict(list)
+        self._probes: dict[str, list[Entry]] = defaultdict(list)
+        self._lasting: dict[str, list[Entry]] = defaultdict(list)
+        for timeline in past.timelines.values():
+            self._collect(timeline)
+        for entries in (*self._closings.values(), *self._probes.values(), *self._lasting.values()):
+            entries.sort(key=lambda entry: entry.at_ns)
+        self.by_member = {member: self._of(member) for member in past.names}
+        self.all = sorted((stop for own in self.by_member.values() for stop in own), key=lambda stop: stop.since_ns)
+
+    def during(self, member: str, since_ns: int, until_ns: int) -> Stop | None:
+        """Return the first stop of a member that can overlap that time."""
+        stops = self.by_member.get(member, [])
+        index = bisect_right(stops, since_ns, key=lambda stop: stop.until_ns)
+        return stops[index] if index < len(stops) and stops[index].since_ns <= until_ns else None
+
+    def _collect(self, timeline: Timeline) -> None:
+        for one in timeline.breaks:
+            if closing := next((entry for entry in one.errors if _CLOSED.search(error_of(entry))), None):
+                self._closings[one.peer].append(closing)
+                if min(one.until_ns, one.run.last_ns) - closing.at_ns > _RECONNECT_NS:
+                    self._lasting[one.peer].append(closing)
+        for entry in timeline.probes:
+            self._probes[entry.peer].append(entry)
+            if _REFUSED.search(error_of(entry)) and timeline.has_joined(entry.at_ns):
+                self._lasting[entry.peer].append(entry)
+
+    def _of(self, member: str) -> list[Stop]:
+        timeline = self._past.timelines.get(member)
+        stops = [*(self._by_own_log(timeline) if timeline else ()), *self._by_peers(member, timeline)]
+        kept: list[Stop] = []
+        for stop in sorted(stops, key=lambda stop: stop.since_ns):
+            if not kept or stop.since_ns >= kept[-1].until_ns:
+                kept.append(stop)
+        return kept
+
+    def _by_own_log(self, timeline: Timeline) -> Iterator[Stop]:
+        runs, member = timeline.runs, timeline.log.member_id
+        stop = None
+        for run, following in zip(runs, [*runs[1:], None], strict=False):
+            is_next = following is not None and timeline.log.covers(run.last_ns, following.since_ns)
+            restart = following if is_next else None
+            # A start that fails does not end a stop, and before the first start that works there is none.
+            if not (run.is_replaying and run.end is not None and not any(state[3] for state in run.states)):
+                if stop is not None:
+                    yield stop
+                stop = self._ending(timeline, run, restart)
+            if stop is not None and restart is not None:
+                stop.until_ns = max((restart.raft_start or restart.first).at_ns, stop.since_ns + 1)
+            elif stop is not None:
+                back_ns = self._past.next_sign_of_life(member, run.last_ns + NS) or NEVER
+                stop.until_ns = min(back_ns, NEVER if following is None else following.since_ns)
+        if stop is not None:
+            yield stop
+
+    def _ending(self, timeline: Timeline, run: Run, restart: Run | None) -> Stop | None:
+        member, slack_ns = timeline.log.member_id, timeline.log.slack_ns
+        if run.end is not None:
+            at_ns = run.end.at_ns
+            endings = {"received": Ending.SIGNALLED, "data-dir": Ending.REMOVED}
+            ending = endings.get(run.end.line.msg.partition(" ")[0], Ending.SHUT_DOWN)
+            ending = Ending.CRASHED if run.end.says is Says.CRASH else ending
+            return Stop(member, ending, (at_ns - slack_ns, run.last.at_ns + DELAY_NS), at_ns, NEVER, [run.end], run)
+        if restart is None:
+            return None
+        last_ns, start = run.last_ns, restart.first
+        if closing := _first(self._closings[member], last_ns - DELAY_NS - slack_ns, start.at_ns):
+            at_ns = max(closing.at_ns, last_ns)
+            if not _REFUSED.search(error_of(closing)):
+                ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
+                return Stop(member, Ending.KILLED, ended, at_ns, NEVER, [closing, start], run)
+        probe = _first(self._probes[member], last_ns, start.at_ns)
+        ended, evidence = (last_ns, (probe or start).at_ns), [start, *filter(None, [probe])]
+        stay = timeline.stay_at(last_ns)
+        if stay is not None and stay.run is run and stay.left is None and (missed := self._missed(stay, ended)):
+            ended, evidence = missed[0], [start, missed[1]]
+        is_lost = len(evidence) > 1 and not (probe and _REFUSED.search(error_of(probe)))
+        since_ns = ended[1] if len(evidence) > 1 else max(last_ns, start.at_ns - NS)
+        return Stop(member, Ending.MACHINE_LOST if is_lost else Ending.UNNOTICED, ended, since_ns, NEVER, evidence, run)
+
+    def _missed(self, stay: Stay, silent: Span) -> tuple[Span, Entry] | None:
+        """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
+        reign, timers = self._past.reign_of(stay), self._past.timers(stay.member)
+        left = [one.left for one in reign.last_stays if one.left and silent[0] < one.left.at_ns <= silent[1]]
+        stepped_down = [entry for entry in left if entry.says is Says.STEPPED_DOWN]
+        # One follower alone can have lost a leader that still led the others.
+        if stay.member != stay.leader and not stepped_down and reign.own is not None and reign.own.until_ns > silent[1]:
+            return None
+        if not (left := stepped_down or sorted(left, key=lambda entry: entry.at_ns)):
+            return None
+        low_ns, high_ns = timers.contact_ended(left[0].at_ns)[0], timers.contact_ended(left[-1].at_ns)[1]
+        if stay.member != stay.leader and not stepped_down:
+            low_ns = silent[0]
+        return (max(low_ns, silent[0]), max(high_ns, silent[0])), left[0]
+
+    def _by_peers(self, member: str, timeline: Timeline | None) -> Iterator[Stop]:
+        """Yield the stops for which the member's own log is missing, or has ended."""
+        until_ns = 0
+        for entry in self._lasting[member]:
+            run = None if timeline is None else timeline.run_at(entry.at_ns)
+            is_logged = timeline is not None and timeline.log.covers(entry.at_ns, entry.at_ns + _RECONNECT_NS)
+            config = self._past.config(entry.own, entry.at_ns + NS)
+            if entry.at_ns < until_ns or is_logged or member not in config.members:
+                continue
+            error, at_ns = error_of(entry), entry.at_ns
+            until_ns = self._past.next_sign_of_life(member, at_ns + _RECONNECT_NS) or NEVER
+            if _REFUSED.search(error):
+                if self._past.next_sign_of_life(member, 0) not in {None, until_ns} or not self._was_added(member):
+                    yield Stop(member, Ending.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, until_ns, [entry])
+            else:
+                ending = Ending.CUT if "unexpected EOF" in error or "reset" in error else Ending.CLOSED
+                yield Stop(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, until_ns, [entry], run)
+
+    def _was_added(self, member: str) -> bool:
+        return member not in self._past.config("", 0).members
+
+
+def _first(entries: list[Entry], since_ns: int, until_ns: int) -> Entry | None:
+    index = bisect_left(entries, since_ns, key=lambda entry: entry.at_ns)
+    return entries[index] if index < len(entries) and entries[index].at_ns <= until_ns else None
