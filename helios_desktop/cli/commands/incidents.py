@@ -19,6 +19,9 @@ from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.cluster.incidents import open_incident_events
 from helios_desktop.core.export.event_source import EventSource
+from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_checks import Checked, checked_curves, what_was_checked
+from helios_desktop.core.export.report_reading import read_range
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event, summary
@@ -34,6 +37,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import Creator, needs_rebuild, rebuild
 from helios_desktop.core.recordings.state_at import state_before
 from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
@@ -103,23 +107,34 @@ async def incidents_of_recording(
 ) -> int:
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
-    def read(progress: Progress, is_cancelled: IsCancelled) -> list[IncidentRow]:
-        within = resolve_range(path, options.bounds, None)
+    def read(progress: Progress, is_cancelled: IsCancelled) -> tuple[list[IncidentRow], Checked | None]:
+        within, job = resolve_range(path, options.bounds, None), Job(progress, is_cancelled)
         with opened(path) as reader:
             is_old = needs_rebuild(reader)
         if not is_old:
-            return _read(path, within)
+            return _read_and_check(path, within, job)
         with tempfile.TemporaryDirectory(prefix="helios-") as folder:
             copy = Path(folder) / path.name
             rebuild(path, copy, Creator(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled)
-            return _read(copy, within)
+            return _read_and_check(copy, within, job)
 
-    rows = await run_job(read, "reading", failures=SAVE_ERRORS, err=err)
+    rows, checked = await run_job(read, "reading", failures=(*SAVE_ERRORS, ExportCancelled), err=err)
     if not rows:
-        print_message(err, "no incidents")
+        for line in ("no incidents",) if checked is None else checked.lines:
+            print_message(err, escaped(line))
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
     write_all(line_stream(out, as_json=options.as_json, colour=colour), map(format_row, rows))
     return ExitCode.SUCCESS
+
+
+def _read_and_check(path: Path, within: Within, job: Job) -> tuple[list[IncidentRow], Checked | None]:
+    """Return the incidents, or else what was checked."""
+    if rows := _read(path, within):
+        return rows, None
+    with read_range(path, within.since_ns, within.until_ns, job) as recorded:
+        curves = checked_curves(recorded.span)
+        recorded.fill(curves, job)
+        return [], what_was_checked(recorded.summary, curves)
 
 
 def _read(path: Path, within: Within) -> list[IncidentRow]:

@@ -1,39 +1,28 @@
-"""Writes the incident report of a recording: one HTML file without scripts or other files, for screen and paper.
+"""Writes the incident report of a recording: one HTML file without scripts or other files, for screen and paper."""
 
-Incidents and events come from the index of the recording, and graphs from its checkpoints. Only what follows the last
-checkpoint before a time of interest is folded again.
-"""
-
-import dataclasses
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, suppress
 from datetime import tzinfo
 from functools import cache
 from importlib.resources import files
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final, NamedTuple
 
 from jinja2 import DictLoader, Environment, StrictUndefined, Template
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
 from helios_desktop.core.cluster.incident_story import incident_story
-from helios_desktop.core.cluster.role_history import MAX_ROLE_SPANS
-from helios_desktop.core.cluster.series import SamplesError, restore_series, with_leading_gap
-from helios_desktop.core.cluster.state import ClusterState, RoleSpan
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.meta import merged_quality
 from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_checks import checked_curves, what_was_checked
 from helios_desktop.core.export.report_graphs import GRAPH_HEIGHT, GRAPH_WIDTH, Curves, Range, chart
-from helios_desktop.core.export.report_summary import SUMMARY_TYPES, RangeSummary, RecordedPart, ReportedIncident
-from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
-from helios_desktop.core.journal.files import new_recording, opened
-from helios_desktop.core.journal.manifest import Manifest, cluster_meta, find_manifest
+from helios_desktop.core.export.report_reading import RecordedRange, read_range
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
+from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
-from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event import summary as event_summary
 from helios_desktop.core.model.event_filter import EventFilter
@@ -49,7 +38,6 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
-from helios_desktop.core.recordings.reprocess import refold_slices, slice_start
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import IsCancelled, Progress
@@ -58,7 +46,6 @@ from helios_desktop.core.system.version import program_version
 MAX_EVENTS: Final = 500
 MAX_RAW_LENGTH: Final = 4_000
 """How many characters of a raw message are shown."""
-MAX_STORY_EVENTS: Final = 10_000
 MAX_LINES: Final = 12
 MAX_STORIES: Final = 5
 """The most important incidents are described in full."""
@@ -68,8 +55,6 @@ _NAME_LENGTH: Final = 18
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _NOTABLE: Final = frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL})
-_CHECKPOINTS_AT_ONCE: Final = 5
-"""A series keeps only its last samples, and this many checkpoints cannot have more."""
 _PARTS_PER_WRITE: Final = 100
 _SIGNS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
@@ -117,16 +102,9 @@ def write_report(
     """
     check_not_source(path, source)
     job = Job(progress, is_cancelled)
-    with ExitStack() as stack:
-        reader = stack.enter_context(opened(source))
-        stack.enter_context(reader.snapshot())
-        manifest = find_manifest(reader)
-        span = _recorded_range(manifest, since_ns, until_ns)
-        clock = Clock(zone, *span)
-        reader = _with_current_events(reader, span, stack, job)
-        context = _template_values(
-            reader, source, manifest, clock, span, event_filter or EventFilter(), job, about=about
-        )
+    with read_range(source, since_ns, until_ns, job) as recorded:
+        clock = Clock(zone, *recorded.span)
+        context = _template_values(recorded, source, clock, event_filter or EventFilter(), job, about=about)
     try:
         with AtomicFile(path) as target:
             for part in render(context, clock):
@@ -140,67 +118,25 @@ def write_report(
     progress(1.0)
 
 
-def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> Range:
-    """Return the recorded part of the requested range. It is never empty, because positions are relative to it."""
-    if manifest.first_ns is None or manifest.last_ns is None:
-        first_ns = since_ns or until_ns or time.time_ns()
-        return first_ns, max(first_ns, until_ns or first_ns) + 1
-    first_ns = manifest.first_ns if since_ns is None else max(since_ns, manifest.first_ns)
-    end_ns = manifest.last_ns + 1 if until_ns is None else min(until_ns, manifest.last_ns + 1)
-    if end_ns > first_ns:
-        return first_ns, end_ns
-    requested_ns = first_ns if since_ns is None else since_ns
-    return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
-
-
-def _with_current_events(reader: JournalReader, span: Range, stack: ExitStack, job: Job) -> JournalReader:
-    """Return the same recording, or a temporary one with new events if another version has derived them."""
-    within = Within(*span)
-    slices = time_slices(reader, within)
-    if all(one.run.fold == FOLD_VERSION for one in slices):
-        return reader
-    path = Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))) / "report.helios"
-    total, done = sum(one.observations for one in slices), 0
-
-    def step(count: int) -> None:
-        nonlocal done
-        done += count
-        job.update(min(0.8, 0.8 * done / total))
-
-    with new_recording(path) as new:
-        writer = Writer(new.connection)
-        writer.describe(cluster_meta(reader.meta()))
-        refold_slices(writer, reader, slices, within, step)
-    return stack.enter_context(opened(path))
-
-
 def _template_values(
-    reader: JournalReader,
+    recorded: RecordedRange,
     source: Path,
-    manifest: Manifest,
     clock: Clock,
-    span: Range,
     event_filter: EventFilter,
     job: Job,
     *,
     about: tuple[str, int] | None,
 ) -> dict[str, object]:
-    missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
-    parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
-    sessions, tails = [], []
-    for part in parts:
-        session, tail = _read_session(reader, part, span, is_last=part is parts[-1], job=job)
-        sessions.append(session)
-        tails.append(tail)
-    job.update(0.85)
-    summary = report_summary.read_summary(sessions, missing)
+    summary, span = recorded.summary, recorded.span
+    manifest, reader, sessions, missing = recorded.manifest, recorded.reader, summary.sessions, summary.missing
     described = _described(summary, about)
     stories = [incident_story(one.incident, _end_state(one, summary), clock.zone, one.end_ns) for one in described]
     main = described[0].incident if len(described) == 1 else None
     curves = [Curves(_overlap(story.range_ns, span), story.graphs) for story in stories]
     overview = [] if main is not None else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
-    for part, tail in zip(parts, tails, strict=True):
-        _read_samples(reader, part, tail, curves + overview, job)
+    measured = [] if summary.incidents else checked_curves(span)
+    recorded.fill(curves + overview + measured, job)
+    checked = what_was_checked(summary, measured)
     # Without a time range, the index has the number of events.
     within = (None if span[0] == manifest.first_ns else span[0], None if span[1] - 1 == manifest.last_ns else span[1])
     events, note = _read_events(reader, replace(event_filter, since_ns=within[0], until_ns=within[1]), job)
@@ -224,6 +160,7 @@ def _template_values(
         "lines": sorted(shown, key=lambda line: line.at_ns),
         "more_lines": len(lines) - len(shown),
         "source": _source_text(sessions, missing, summary.end.server),
+        "checked": checked,
         "blind_spot": summary.end.health.blind_spot,
         "events_note": note,
         "events": events,
@@ -249,73 +186,6 @@ def _end_state(one: ReportedIncident, summary: RangeSummary) -> ClusterState:
 def _overlap(wanted: Range, span: Range) -> Range:
     since_ns, until_ns = max(wanted[0], span[0]), min(wanted[1], span[1])
     return (since_ns, until_ns) if since_ns < until_ns else span
-
-
-# --- Reading ----------------------------------------------------------------------------------------------------------
-
-
-def _read_session(
-    reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, job: Job
-) -> tuple[RecordedPart, bytes]:
-    """Return the session of one part, and the samples since its last checkpoint."""
-    begin = slice_start(reader, part, job.step)
-    after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
-    # If the run continues after the range, its last state is valid until the end of the range.
-    until_ns = span[1] if is_last and not part.is_ended else part.last_ns
-    found: list[Event] = []
-    wanted = EventFilter(types=SUMMARY_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
-    for block in Search(reader, wanted).events():
-        # Without the raw messages, which need much more memory than the rest.
-        found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
-        job.step()
-        if len(found) >= MAX_STORY_EVENTS:
-            break
-    since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
-    is_cut = len(found) >= MAX_STORY_EVENTS
-    roles = _read_roles(reader, part, after.state)
-    return RecordedPart(since_ns, until_ns, begin.state, after.state, found, roles, is_cut=is_cut), after.samples
-
-
-def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Mapping[str, Sequence[RoleSpan]]:
-    """Return the roles of each node. A state has only the last ones, which can be those of an hour.
-
-    A partitioned node starts elections all the time, and each one is a new term.
-    """
-    found = dict(end.role_spans)
-    while True:
-        firsts_ns = [spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS]
-        since_ns = max(firsts_ns, default=0)
-        row = reader.checkpoint(reader.seq_at(since_ns), FOLD_VERSION) if since_ns > part.first_ns else None
-        if row is None or row.run != part.run.id:
-            return found
-        try:
-            earlier = restore(row.state).role_spans
-        except CheckpointError:
-            return found
-        for node, spans in found.items():
-            found[node] = (*(span for span in earlier.get(node, ()) if span.since_ns < spans[0].since_ns), *spans)
-        if max(spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS) >= since_ns:
-            return found
-
-
-def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Sequence[Curves], job: Job) -> None:
-    rows = reader.connection.execute(
-        "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
-        (part.run.id, part.first_seq, part.last_seq),
-    ).fetchall()
-    for first in range(0, len(rows), _CHECKPOINTS_AT_ONCE):
-        some = rows[first : first + _CHECKPOINTS_AT_ONCE]
-        samples = reader.samples(part.run.id, some[-1][0], len(some))
-        _add_samples(curves, [with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in samples])
-        job.step()
-    _add_samples(curves, [tail])
-
-
-def _add_samples(curves: Sequence[Curves], samples: Sequence[bytes]) -> None:
-    with suppress(SamplesError):  # samples of another version; the graph has a gap there
-        store = restore_series(one for one in samples if one)
-        for one in curves:
-            one.add(store)
 
 
 def _read_events(reader: JournalReader, event_filter: EventFilter, job: Job) -> tuple[list[Event], str]:

@@ -135,6 +135,7 @@ class Curve:
     def __init__(self, span: Range) -> None:
         self._span = span
         self._last_s = -math.inf
+        self.samples = 0
         self.low, self.high = np.full(COLUMNS, np.inf), np.full(COLUMNS, -np.inf)
         self._is_connected = np.zeros(COLUMNS, dtype=np.bool_)
 
@@ -150,6 +151,7 @@ class Curve:
         times_s, values = times_s[is_within], values[is_within]
         if not len(times_s):
             return
+        self.samples += len(times_s)
         is_connected = np.diff(times_s, prepend=self._last_s) <= _MAX_GAP_S
         is_connected &= ~np.isin(times_s, breaks_s)
         self._last_s = float(times_s[-1])
@@ -178,6 +180,7 @@ class GraphKind(NamedTuple):
     kinds: tuple[str, ...]
     high: float = math.inf
     is_low_bad: bool = False
+    explanation: str = ""
 
     def text(self, value: float) -> str:
         """Return a value with its unit."""
@@ -185,12 +188,15 @@ class GraphKind(NamedTuple):
 
 
 GRAPH_KINDS: Final = {
-    "latency": GraphKind("Latency p99", "ms", ("peer", "rpc")),
-    "round_trip": GraphKind("Round trip", "ms", ("round_trip",)),
+    "latency": GraphKind("Latency p99", "ms", ("peer", "rpc"), explanation="How long the leader waits for responses."),
+    "round_trip": GraphKind("Round trip", "ms", ("round_trip",), explanation="From the leader to a member, and back."),
     "commit_rate": GraphKind("Commits", "/s", ("commit_rate",), is_low_bad=True),
-    "lag": GraphKind("Lag", "", ("lag",)),
+    "lag": GraphKind("Lag", "", ("lag",), explanation="Committed entries that a member has not applied yet."),
     "term": GraphKind("Term", "", ("term",)),
-} | {key: GraphKind(one.title, one.unit, ("measured",), one.high, one.is_low_bad) for key, one in GRAPHS.items()}
+} | {
+    key: GraphKind(one.title, one.unit, ("measured",), one.high, one.is_low_bad, one.explanation)
+    for key, one in GRAPHS.items()
+}
 
 
 class Curves:
@@ -307,8 +313,7 @@ def graph(
     since, before = since[np.isfinite(since)], before[np.isfinite(before)]
     lines: list[DrawnLine] = []
     for series, curve in found:
-        observer = state.observers.get(series.observer) if series.kind == "measured" else None
-        name = (observer and observer.node) or (series.observer if series.kind == "measured" else series.name)
+        name = line_name(series, state)
         y = scale.y(curve.high[curve.columns[-1]])
         is_named = all(one.name != (name or "cluster") for one in lines)
         lines.append(DrawnLine((name or "cluster") * is_named, curve.path(scale.y), y, colours.get(name)))
@@ -331,6 +336,14 @@ def graph(
         (scale.y(shown.high), f"high above {shown.text(shown.high)}") if is_high else None,
         bool(scale.bottom),
     )
+
+
+def line_name(series: SeriesKey, state: ClusterState) -> str:
+    """Return the member that a series is about; "" for the cluster."""
+    if series.kind != "measured":
+        return series.name
+    observer = state.observers.get(series.observer)
+    return (observer and observer.node) or series.observer
 
 
 def spread(positions: Sequence[float], gap: float) -> list[float]:

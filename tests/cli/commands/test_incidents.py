@@ -68,11 +68,17 @@ async def test_json_has_cause_times_and_duration(observations: list[Observation]
     assert 15 <= first["duration_s"] <= 30
 
 
-async def test_recording_without_incidents_says_so(observations: list[Observation], tmp_path: Path) -> None:
+async def test_recording_without_incidents_says_what_was_checked(tmp_path: Path) -> None:
     path, out, err = tmp_path / "a.helios", io.StringIO(), io.StringIO()
-    write_journal(path, observations[:20])
+    scene = three_live()
+    run(scene, 20)
+    write_journal(path, scene.observations)
     await incidents_of_recording(path, IncidentsOptions(), now_ns=0, out=out, err=err, colour=False)
-    assert (out.getvalue(), err.getvalue()) == ("", "helios-desktop: no incidents\n")
+    first, second = err.getvalue().splitlines()
+    assert out.getvalue() == ""
+    assert first.startswith("helios-desktop: no incidents in ")
+    assert "node1, node2 and node3 took part throughout. The leader was node1 in term 1" in first
+    assert second == "helios-desktop: Disks, database and load were not measured."
 
 
 async def test_time_range_has_the_incidents_that_overlap_it(observations: list[Observation], tmp_path: Path) -> None:

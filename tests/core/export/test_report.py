@@ -11,7 +11,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster import role_history
-from helios_desktop.core.export import report as report_module
+from helios_desktop.core.export import report_reading
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.notes import Note
@@ -83,7 +83,7 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
 
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tests.core.export.reported.CHECKPOINT_EVERY", 100)
-    for module in (role_history, report_module):
+    for module in (role_history, report_reading):
         monkeypatch.setattr(module, "MAX_ROLE_SPANS", 50)
     scene = three_live()
     play_seconds(scene, 60, "node3")
@@ -175,7 +175,7 @@ def test_quiet_range_has_graphs_and_no_empty_section(tmp_path: Path) -> None:
     scene = three_live()
     play_seconds(scene, 60)
     page = report(record(tmp_path / "quiet.helios", scene.observations))
-    assert headings(page) == APPENDIX
+    assert headings(page) == ["What was checked", "What could not be checked", *APPENDIX]
     assert page.one("h1").text == "No incidents"
     assert page.one("p", class_="reason").text == "node1 is leader, term 1."
     assert [one.text for one in page.all("bdi", class_="line")] == ["cluster"]
@@ -293,7 +293,7 @@ def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
 
 
 def test_incidents_that_are_left_out_are_mentioned(stopped: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("helios_desktop.core.export.report.MAX_STORY_EVENTS", 1)
+    monkeypatch.setattr("helios_desktop.core.export.report_reading.MAX_STORY_EVENTS", 1)
     assert "Later incidents are left out." in report(stopped).text
 
 
@@ -340,4 +340,4 @@ def test_report_does_not_overwrite_its_source(stopped: Path) -> None:
 
 def test_report_says_what_was_not_seen_without_metrics(tmp_path: Path) -> None:
     page = report(record(tmp_path / "idle.helios", without_metrics().observations))
-    assert "No metrics from a, b and c. Without them" in page.one("p", class_="blind").text
+    assert "No metrics from a, b and c. Without them" in section(page, "What could not be checked").text

@@ -1,0 +1,251 @@
+"""What was checked in a time range without incidents, and what could not be. Good news needs evidence too.
+
+The checks follow from the declarations of the rules: their graphs, the limits of these, and `Rule.can_see`.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Container, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from helios_desktop.core.cluster.evidence import Evidence
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Reachability
+from helios_desktop.core.cluster.leadership import find_leadership
+from helios_desktop.core.cluster.role_history import role_intervals
+from helios_desktop.core.cluster.rule import Graph, Rule, takes_part
+from helios_desktop.core.cluster.rules import GRAPHS, RULES
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.writes import judge_writes
+from helios_desktop.core.export.report_graphs import GRAPH_KINDS, Curves, Range, line_name
+from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
+from helios_desktop.core.model.formatting import age_text, count_text
+from helios_desktop.core.model.sentences import members_text, names_text, plural
+from helios_desktop.core.model.timestamps import NS
+
+_DESCRIBED: Final = ("term", "commit_rate")
+"""These graphs have no worst value. The sentences about the leader and the writes cover them."""
+_UNMEASURED: Final = "Disks, database and load were not measured."
+_CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
+
+
+class Measured(NamedTuple):
+    """The worst value of a graph, as texts. `word` is "peak" or "lowest"; `limit` is "" without a fixed one."""
+
+    title: str
+    worst: str
+    word: str
+    usual: str
+    limit: str
+    member: str
+    samples: int
+    is_high: bool
+    explanation: str
+
+
+@dataclass(frozen=True)
+class Checked:
+    """The evidence that a time range had no incident.
+
+    findings:  topics, each with its sentences
+    unchecked: sentences about what could not be checked
+    lines:     the same in short, for a terminal
+    """
+
+    findings: Sequence[tuple[str, str]]
+    measured: Sequence[Measured]
+    unchecked: Sequence[str]
+    lines: Sequence[str]
+
+
+def checked_curves(span: Range) -> list[Curves]:
+    """Return empty curves for each graph that a rule names."""
+    keys = (key for rule in RULES.values() for key in _keys(rule))
+    return [Curves(span, [key]) for key in dict.fromkeys(keys) if key in GRAPH_KINDS and key not in _DESCRIBED]
+
+
+def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked | None:
+    """Return what was checked; None if there was an incident, or no member is known. Fill `curves` first."""
+    if summary.incidents or not any(session.end.members for session in summary.sessions):
+        return None
+    measured = {one.keys[0]: found for one in curves if (found := _worst(one, summary.end))}
+    missing = [GRAPHS[key].title for one in curves if (key := one.keys[0]) in GRAPHS and key not in measured]
+    seen, unseen = _rules_without_graphs(summary.sessions, measured)
+    length = age_text(_observed_ns(summary))
+    members, leader, writes = _members_text(summary), _leader_text(summary), _writes_text(summary)
+    findings = [("Period", _period_text(summary, length)), ("Members", members), ("Leader", leader), ("Writes", writes)]
+    if limits := _limits_text(list(measured.values())):
+        findings.append(("Measurements", limits))
+    if seen:
+        findings.append(("Other checks", f"No sign of: {names_text(seen)}."))
+    unmeasured = _unmeasured_text(summary, curves, missing)
+    without_data = f"No data for: {names_text(unseen)}." if unseen else ""
+    unchecked = [unmeasured, without_data, summary.end.health.blind_spot, _CLIENTS]
+    short = unmeasured if any(key in GRAPHS for key in measured) else _UNMEASURED
+    gaps = f", with {plural(count, 'gap')}" if (count := len(_gaps_ns(summary))) else ""
+    lines = [
+        f"no incidents in {length}{gaps}. {members} {leader} {writes}",
+        f"{limits} {short}".strip(),
+    ]
+    rows = sorted(measured.values(), key=lambda one: not one.limit)
+    return Checked(findings, rows, list(filter(None, unchecked)), list(filter(None, lines)))
+
+
+# --- Period, members, leader, writes ----------------------------------------------------------------------------------
+
+
+def _overlap_ns(session: RecordedPart, since_ns: int, until_ns: int | None) -> int:
+    return max(0, min(until_ns or session.until_ns, session.until_ns) - max(since_ns, session.since_ns))
+
+
+def _blind_ns(summary: RangeSummary) -> list[int]:
+    spans = ((session, span) for session in summary.sessions for span in session.end.blind_spans)
+    return [length for session, span in spans if (length := _overlap_ns(session, span.since_ns, span.until_ns))]
+
+
+def _gaps_ns(summary: RangeSummary) -> list[int]:
+    return [gap.until_ns - gap.since_ns for gap in summary.missing] + _blind_ns(summary)
+
+
+def _observed_ns(summary: RangeSummary) -> int:
+    return sum(session.until_ns - session.since_ns for session in summary.sessions) - sum(_blind_ns(summary))
+
+
+def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
+    """Return the rest of the observed time; 0 if the wait for the first reports explains it."""
+    wait_ns = max((one.valid_ns for one in summary.end.observers.values()), default=0)
+    unknown_ns = _observed_ns(summary) - known_ns
+    return unknown_ns if unknown_ns > wait_ns * len(summary.sessions) or not known_ns else 0
+
+
+def _period_text(summary: RangeSummary, length: str) -> str:
+    if not (gaps_ns := _gaps_ns(summary)):
+        return f"{length}, without gaps."
+    missing = age_text(max(NS, sum(gaps_ns)))
+    return f"{length}. Nothing is known about another {missing}, in {plural(len(gaps_ns), 'gap')}."
+
+
+def _members_text(summary: RangeSummary) -> str:
+    nodes = sorted({node for session in summary.sessions for node in session.end.members})
+    known_ns = Counter[str]()
+    for session in summary.sessions:
+        for node in nodes:
+            for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
+                if role.reachability is Reachability.REACHABLE:
+                    known_ns[node] += _overlap_ns(session, role.since_ns, role.until_ns)
+    steady = [node for node in nodes if not _unknown_ns(summary, known_ns[node])]
+    never = [node for node in nodes if not known_ns[node] and node not in steady]
+    partly = [node for node in nodes if node not in steady and node not in never]
+    reporting = {one.node for session in summary.sessions for one in session.end.observers.values()}
+    sentences = [f"{members_text(steady)} took part throughout."] if steady else []
+    if partly:
+        longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))
+        sentences.append(f"Whether {members_text(partly)} took part is unknown for up to {longest}.")
+    if never:
+        sentences.append(f"Whether {members_text(never)} took part is unknown.")
+    if indirect := [node for node in nodes if node not in reporting and node not in never]:
+        sentences.append(f"Only the other members reported on {members_text(indirect)}.")
+    return " ".join(sentences)
+
+
+def _leader_text(summary: RangeSummary) -> str:
+    spans = [
+        (span, length)
+        for session in summary.sessions
+        for span in session.end.leaderships
+        if (length := _overlap_ns(session, span.since_ns, span.until_ns or session.until_ns + 1))
+    ]
+    if not spans:
+        return "The leader is unknown."
+    leaders = [
+        leader if term is None else f"{leader} in term {term}"
+        for (leader, term), _same in groupby((span.leader, span.term) for span, _length in spans)
+    ]
+    unknown_ns = _unknown_ns(summary, sum(length for _span, length in spans))
+    if len(leaders) > 1:
+        text = f"The leaders were {members_text(leaders)}."
+    else:
+        # Only the term proves that there was no election between two reports.
+        is_proved = not unknown_ns and spans[0][0].term is not None
+        text = f"The leader was {leaders[0]}{', without an election' * is_proved}."
+    return f"{text} For {age_text(unknown_ns)}, the leader is unknown." if unknown_ns else text
+
+
+def _writes_text(summary: RangeSummary) -> str:
+    rises = (rise for session in summary.sessions for rise in session.end.writes.rises)
+    last_ns = max((rise.at_ns for rise in rises if rise.at_ns > summary.sessions[0].since_ns), default=None)
+    if last_ns is None:
+        return "No write was seen, so it is unknown whether writes worked."
+    idle_ns = summary.sessions[-1].until_ns - last_ns
+    if _unknown_ns(summary, _observed_ns(summary) - idle_ns):
+        return f"Writes were applied, but none in the last {age_text(idle_ns)}. No outage was seen."
+    return "Writes were applied, and no outage was seen."
+
+
+# --- Measurements and rules -------------------------------------------------------------------------------------------
+
+
+def _worst(curves: Curves, state: ClusterState) -> Measured | None:
+    kind, lines = GRAPH_KINDS[curves.keys[0]], curves.of(curves.keys[0])
+    if not lines:
+        return None
+    values = {line_name(key, state): float(one.low.min() if kind.is_low_bad else one.high.max()) for key, one in lines}
+    worst = min(values.values()) if kind.is_low_bad else max(values.values())
+    names = [name for name, value in values.items() if value == worst]
+    return Measured(
+        kind.title,
+        kind.text(worst),
+        "lowest" if kind.is_low_bad else "peak",
+        kind.text(float(np.median(np.concatenate([one.high[one.columns] for _key, one in lines])))),
+        kind.text(kind.high) if math.isfinite(kind.high) else "",
+        "all" if len(names) == len(state.members) > 1 else members_text(sorted(names)),
+        sum(curve.samples for _key, curve in lines),
+        worst > kind.high,
+        kind.explanation,
+    )
+
+
+def _limits_text(measured: Sequence[Measured]) -> str:
+    limited = [one for one in measured if one.limit]
+    if high := [f"{one.title} ({one.worst} on {one.member}, limit {one.limit})" for one in limited if one.is_high]:
+        others = " The other values stayed within their limits." * (len(high) < len(limited))
+        return f"Above the limit at times, without an incident: {names_text(high)}.{others}"
+    return f"All {count_text(len(limited))} values that have a limit stayed within it." if limited else ""
+
+
+def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: Sequence[str]) -> str:
+    found = {line_name(key, summary.end) for one in curves if one.keys[0] in GRAPHS for key, _ in one.of(one.keys[0])}
+    sentences = [f"Not measured: {names_text(missing)}."] if missing else []
+    if found and (nodes := [node for node in summary.end.members if node not in found]):
+        sentences.append(f"Nothing was measured on {members_text(nodes)}.")
+    return " ".join(sentences)
+
+
+def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[str]) -> tuple[list[str], list[str]]:
+    """Return the labels of the rules that need special data and have no graph: those that had it, and the others."""
+    rules = [rule for rule in RULES.values() if rule.can_see is not takes_part and not rule.graphs]
+    seen = {
+        rule.label
+        for facts in _facts_at_ends(sessions)
+        for rule in rules
+        if all(rule.can_see(facts, node) for node in facts.members)
+    }
+    # Another rule can find the same fault in other data.
+    covered = {rule.label for rule in RULES.values() if any(key in measured for key in _keys(rule))}
+    unseen = {rule.label for rule in rules} - seen - covered
+    return [f"“{label}”" for label in sorted(seen)], [f"“{label}”" for label in sorted(unseen)]
+
+
+def _keys(rule: Rule) -> list[str]:
+    return [one.key if isinstance(one, Graph) else one for one in rule.graphs]
+
+
+def _facts_at_ends(sessions: Sequence[RecordedPart]) -> Iterator[Facts]:
+    for state in (session.end for session in sessions if session.end.health.members):
+        evidence, members = Evidence(state), state.health.members
+        leadership = find_leadership(evidence)
+        yield Facts(state, evidence, leadership, members, judge_writes(evidence, leadership, members))

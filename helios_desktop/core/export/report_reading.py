@@ -1,0 +1,172 @@
+"""Reads a time range of a recording for a report.
+
+Incidents and events come from the index of the recording, and graphs from its checkpoints. Only what follows the last
+checkpoint before a time of interest is folded again.
+"""
+
+import dataclasses
+import time
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
+from helios_desktop.core.cluster.role_history import MAX_ROLE_SPANS
+from helios_desktop.core.cluster.series import SamplesError, restore_series, with_leading_gap
+from helios_desktop.core.cluster.state import ClusterState, RoleSpan
+from helios_desktop.core.export import report_summary
+from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_graphs import Curves, Range
+from helios_desktop.core.export.report_summary import SUMMARY_TYPES, RangeSummary, RecordedPart
+from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
+from helios_desktop.core.journal.files import new_recording, opened
+from helios_desktop.core.journal.manifest import Manifest, cluster_meta, find_manifest
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.search import Search
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.recordings.reprocess import refold_slices, slice_start
+
+MAX_STORY_EVENTS: Final = 10_000
+_CHECKPOINTS_AT_ONCE: Final = 5
+"""A series keeps only its last samples, and this many checkpoints cannot have more."""
+
+
+@dataclasses.dataclass(frozen=True)
+class RecordedRange:
+    """The recorded part of a time range.
+
+    parts: its unbroken parts, each with the samples since its last checkpoint
+    """
+
+    reader: JournalReader
+    manifest: Manifest
+    span: Range
+    summary: RangeSummary
+    parts: Sequence[tuple[TimeSlice, bytes]]
+
+    def fill(self, curves: Sequence[Curves], job: Job) -> None:
+        """Add the recorded samples to these curves."""
+        for part, tail in self.parts:
+            _read_samples(self.reader, part, tail, curves, job)
+
+
+@contextmanager
+def read_range(source: Path, since_ns: int | None, until_ns: int | None, job: Job) -> Iterator[RecordedRange]:
+    """Yield what `source` recorded in [since_ns, until_ns). Raises `RecordingError` and `ExportCancelled`."""
+    with ExitStack() as stack:
+        reader = stack.enter_context(opened(source))
+        stack.enter_context(reader.snapshot())
+        manifest = find_manifest(reader)
+        span = _recorded_range(manifest, since_ns, until_ns)
+        reader = _with_current_events(reader, span, stack, job)
+        missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
+        parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
+        read = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
+        job.update(0.85)
+        summary = report_summary.read_summary([session for session, _tail in read], missing)
+        tails = [(part, tail) for part, (_session, tail) in zip(parts, read, strict=True)]
+        yield RecordedRange(reader, manifest, span, summary, tails)
+
+
+def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | None) -> Range:
+    """Return the recorded part of the requested range. It is never empty, because positions are relative to it."""
+    if manifest.first_ns is None or manifest.last_ns is None:
+        first_ns = since_ns or until_ns or time.time_ns()
+        return first_ns, max(first_ns, until_ns or first_ns) + 1
+    first_ns = manifest.first_ns if since_ns is None else max(since_ns, manifest.first_ns)
+    end_ns = manifest.last_ns + 1 if until_ns is None else min(until_ns, manifest.last_ns + 1)
+    if end_ns > first_ns:
+        return first_ns, end_ns
+    requested_ns = first_ns if since_ns is None else since_ns
+    return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
+
+
+def _with_current_events(reader: JournalReader, span: Range, stack: ExitStack, job: Job) -> JournalReader:
+    """Return the same recording, or a temporary one with new events if another version has derived them."""
+    within = Within(*span)
+    slices = time_slices(reader, within)
+    if all(one.run.fold == FOLD_VERSION for one in slices):
+        return reader
+    path = Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))) / "report.helios"
+    total, done = sum(one.observations for one in slices), 0
+
+    def step(count: int) -> None:
+        nonlocal done
+        done += count
+        job.update(min(0.8, 0.8 * done / total))
+
+    with new_recording(path) as new:
+        writer = Writer(new.connection)
+        writer.describe(cluster_meta(reader.meta()))
+        refold_slices(writer, reader, slices, within, step)
+    return stack.enter_context(opened(path))
+
+
+def _read_session(
+    reader: JournalReader, part: TimeSlice, span: Range, *, is_last: bool, job: Job
+) -> tuple[RecordedPart, bytes]:
+    """Return the session of one part, and the samples since its last checkpoint."""
+    begin = slice_start(reader, part, job.step)
+    after = slice_start(reader, dataclasses.replace(part, first_seq=part.last_seq + 1), job.step)
+    # If the run continues after the range, its last state is valid until the end of the range.
+    until_ns = span[1] if is_last and not part.is_ended else part.last_ns
+    found: list[Event] = []
+    wanted = EventFilter(types=SUMMARY_TYPES, since_ns=part.first_ns, until_ns=part.last_ns + 1)
+    for block in Search(reader, wanted).events():
+        # Without the raw messages, which need much more memory than the rest.
+        found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
+        job.step()
+        if len(found) >= MAX_STORY_EVENTS:
+            break
+    since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
+    is_cut = len(found) >= MAX_STORY_EVENTS
+    roles = _read_roles(reader, part, after.state)
+    return RecordedPart(since_ns, until_ns, begin.state, after.state, found, roles, is_cut=is_cut), after.samples
+
+
+def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Mapping[str, Sequence[RoleSpan]]:
+    """Return the roles of each node. A state has only the last ones, which can be those of an hour.
+
+    A partitioned node starts elections all the time, and each one is a new term.
+    """
+    found = dict(end.role_spans)
+    while True:
+        firsts_ns = [spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS]
+        since_ns = max(firsts_ns, default=0)
+        row = reader.checkpoint(reader.seq_at(since_ns), FOLD_VERSION) if since_ns > part.first_ns else None
+        if row is None or row.run != part.run.id:
+            return found
+        try:
+            earlier = restore(row.state).role_spans
+        except CheckpointError:
+            return found
+        for node, spans in found.items():
+            found[node] = (*(span for span in earlier.get(node, ()) if span.since_ns < spans[0].since_ns), *spans)
+        if max(spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS) >= since_ns:
+            return found
+
+
+def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Sequence[Curves], job: Job) -> None:
+    rows = reader.connection.execute(
+        "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
+        (part.run.id, part.first_seq, part.last_seq),
+    ).fetchall()
+    for first in range(0, len(rows), _CHECKPOINTS_AT_ONCE):
+        some = rows[first : first + _CHECKPOINTS_AT_ONCE]
+        samples = reader.samples(part.run.id, some[-1][0], len(some))
+        _add_samples(curves, [with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in samples])
+        job.step()
+    _add_samples(curves, [tail])
+
+
+def _add_samples(curves: Sequence[Curves], samples: Sequence[bytes]) -> None:
+    with suppress(SamplesError):  # samples of another version; the graph has a gap there
+        store = restore_series(one for one in samples if one)
+        for one in curves:
+            one.add(store)

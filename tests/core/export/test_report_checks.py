@@ -1,0 +1,48 @@
+"""What the report of a period without incidents says was checked."""
+
+from pathlib import Path
+
+from helios_desktop.core.cluster.rules import GRAPHS
+from tests.core.cluster.scene import NS, START_S, Scene, three_live
+from tests.core.export.reported import Element, record, report, section
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
+
+
+def findings(page: Element) -> dict[str, str]:
+    return {topic.text: text.text for topic, text in zip(page.all("dt"), page.all("dd"), strict=True)}
+
+
+def beat(scene: Scene, seconds: int, *, writes: bool) -> Scene:
+    for _second in range(seconds):
+        scene.beat("node1", 1, 100 + writes * (scene.now_ns // NS - START_S))
+        scene.wait(1)
+    return scene
+
+
+def test_calm_etcd_has_the_worst_value_of_each_measurement_beside_its_limit(tmp_path: Path) -> None:
+    page = report(record(tmp_path / "calm.helios", read_run(RECORDINGS / f"calm{SUFFIX}").product))
+    found = findings(page)
+    assert found["Period"].endswith(", without gaps.")
+    assert found["Members"] == "n1, n2 and n3 took part throughout."
+    assert found["Leader"].endswith(", without an election.")
+    assert found["Writes"] == "Writes were applied, and no outage was seen."
+    rows = {row.all("th")[0].text: row.all("td") for row in page.one("table", class_="measured").all("tr")}
+    assert rows["WAL fsync p99"][1].text == "128 ms"
+    unchecked = section(page, "What could not be checked").text
+    assert all((graph.title in rows) != (graph.title in unchecked) for graph in GRAPHS.values())
+    assert "“Certificate expires”" in unchecked
+
+
+def test_cluster_without_metrics_and_writes_is_not_cleared(tmp_path: Path) -> None:
+    page = report(record(tmp_path / "idle.helios", beat(three_live(), 20, writes=False).observations))
+    assert findings(page)["Writes"] == "No write was seen, so it is unknown whether writes worked."
+    assert "Measurements" not in findings(page)
+    assert "WAL fsync p99" in section(page, "What could not be checked").text
+
+
+def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
+    scene = beat(three_live(), 20, writes=True)
+    for _second in range(40):
+        scene.wait(1)
+    page = report(record(tmp_path / "gap.helios", beat(scene, 20, writes=True).observations))
+    assert "Nothing is known about another 41 s, in 1 gap." in findings(page)["Period"]
