@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 from itertools import groupby
 from typing import Final, NamedTuple
 
@@ -35,6 +36,8 @@ _TEXTS: Final[Mapping[str, Callable[[float | None], str]]] = {
     "ms": latency_text,
     "/s": rate_text,
     "%": share_text,
+    "MB": partial(amount_text, unit="MB"),
+    "MB/s": partial(amount_text, unit="MB/s"),
     "": amount_text,
 }
 

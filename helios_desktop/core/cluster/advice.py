@@ -11,8 +11,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.replication import HIGH_LAG
-from helios_desktop.core.cluster.rule import ON_HOST, Step
-from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules import RULES, root_cause
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.incident import Incident
@@ -65,13 +65,20 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     host = "" if _is_loopback(values["host"]) else arguments.get("host", "")
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
     words["pl"] = "s" * (len(nodes) > 1)
-    found = list(rule.advice if over_ns is None or rule.review is None else rule.review)
+    found = _templates(rule, incident, is_over=over_ns is not None)
     if over_ns is None and incident.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
     return [
         Step(step.what.format_map(words), step.why.format_map(words), _command(step.command, arguments, host))
         for step in found
     ]
+
+
+def _templates(rule: Rule, incident: Incident, *, is_over: bool) -> list[Step]:
+    kinds = (one.kind.partition(":")[2] for one in reversed(incident.clues) if one.cause == rule.name)
+    advice = next((rule.advice_by_clue[kind] for kind in kinds if kind in rule.advice_by_clue), rule.advice)
+    root = root_cause(rule.name, incident.clues)
+    return [*(rule.review if is_over and rule.review is not None else advice), *((root and root.review) or ())]
 
 
 def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster import advice
 from helios_desktop.core.cluster.clues import ELECTED_CLUE, KEPT_RUNNING_CLUE, LOST_CLUE
 from helios_desktop.core.cluster.rule import Graph, Rule, Scope, Step, sentence_words
-from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.rules import RULES, root_cause
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import Zone, age_text, minute_text, time_text
@@ -374,7 +374,9 @@ def _graphs(incident: Incident, rule: Rule | None, state: ClusterState) -> tuple
     """Return the graphs that the clues name, or else those of the rule. The last effect is on the commits."""
     keys = [one.graph for one in incident.clues if one.graph and one.cause == incident.cause]
     if rule is not None:
-        declared = [one.key if isinstance(one, Graph) else one for one in rule.graphs]
+        root = root_cause(rule.name, incident.clues)
+        graphs = (*(root.graphs if root else ()), *rule.graphs)
+        declared = [one.key if isinstance(one, Graph) else one for one in graphs]
         keys = [key for key in declared if key in keys] or declared
     if not keys and any(one.kind == ELECTED_CLUE for one in incident.clues):
         keys = ["term"]

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.health import Finding, Health, Writes
 from helios_desktop.core.cluster.hindsight import is_stop_refuted
 from helios_desktop.core.cluster.inferred_events import inferred
 from helios_desktop.core.cluster.rule import Scope
-from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.rules import RULES, root_cause
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
@@ -339,6 +339,9 @@ def _with_cause(incident: Incident, findings: Sequence[Finding], facts: Facts) -
     is_milder = is_same and rule.scope is Scope.CAUSE and (best.value or 0) < (incident.value or 0)
     best = replace(best, nodes=tuple(sorted(nodes)), is_probable=best.is_probable and not is_certain)
     best = rule.describe(replace(best, detail=incident.detail, value=incident.value) if is_milder else best)
+    if root := root_cause(best.cause, incident.clues):
+        active, resolved = (f"{phrase} after {root.label.lower()}" for phrase in best.phrases)
+        best = replace(best, phrases=(active, resolved))
     is_calmed = rule.is_planned and incident.severity is not Severity.CRITICAL
     return replace(
         incident,

@@ -5,7 +5,6 @@ from itertools import takewhile
 from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
-from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.model.report import Alarm, Measurement, MemberReport, MemberStatus, Sourced
 from helios_desktop.core.model.timestamps import NS
 
@@ -15,19 +14,6 @@ PROMPT_MS: Final = 1_000
 """A process that responds later may have been paused, which explains whatever it did not do."""
 NEARLY_FULL: Final = 0.8
 """A database that has reached this share of its quota is nearly full."""
-FREE_SPACE: Final = (
-    Step("Back up the data.", command="{etcdctl} snapshot save backup.db"),
-    Step(
-        "Compact the history, up to the revision in the status.",
-        "That deletes the old versions of all keys for good.",
-        "{etcdctl} compact REVISION",
-    ),
-    Step(
-        "Then defragment one member after the other, the leader last.",
-        "Only that makes the file smaller. A member does not respond meanwhile.",
-        "{etcdctl} --endpoints=MEMBER defrag",
-    ),
-)
 
 
 def measured_members(facts: Facts) -> Iterator[tuple[str, MemberReport]]:

@@ -4,9 +4,9 @@ Health, incidents, alerts, advice, their stories, the graphs and `docs/rules.md`
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final, Literal, NamedTuple
 
@@ -59,7 +59,7 @@ class Graph:
 
     key: str
     title: str
-    unit: Literal["ms", "/s", "%", ""]
+    unit: Literal["ms", "/s", "%", "MB", "MB/s", ""]
     explanation: str
     value: Callable[[MemberReport], float | None]
     high: float = math.inf
@@ -101,6 +101,8 @@ class Rule:
     why:        how it affects the cluster, as a clause in the present tense. `{who}` is the role of its members
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
+    advice_by_clue: what to do instead of `advice`, by the suffix of the kind of the last of its clues that has an entry
+    leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
     doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
     graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
     refutes:    a cause of a lower rank that it replaces in an incident, unless it is only probable
@@ -126,6 +128,8 @@ class Rule:
     ends: str
     advice: Sequence[Step]
     review: Sequence[Step] | None
+    advice_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
+    leads_to: Sequence[str] = ()
     doubt: str = ""
     graphs: Sequence[Graph | str] = ()
     refutes: str = ""

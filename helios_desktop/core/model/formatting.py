@@ -20,6 +20,7 @@ NO_BREAK_SPACE: Final = "\N{NO-BREAK SPACE}"
 _MINUS: Final = "\N{MINUS SIGN}"
 _NS_PER_MS: Final = 1_000_000
 _DURATION_UNITS: Final = (("d", 86_400), ("h", 3_600), ("min", 60), ("s", 1))
+MB: Final = 1_000_000
 _SIZE_UNITS: Final = ("B", "kB", "MB", "GB", "TB")
 _SPACE_AFTER_DIGIT: Final = re.compile(rf"(?<=\d){NO_BREAK_SPACE}")
 _MINUS_BEFORE_DIGIT: Final = re.compile(rf"{_MINUS}(?=\d)")

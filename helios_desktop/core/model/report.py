@@ -33,6 +33,10 @@ T = TypeVar("T")
 KEPT_STATUSES: Final = 8
 KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 9
+_TREND_NS: Final = 3_600 * NS
+_TREND_PERIOD_NS: Final = 60 * NS
+_FINE_TREND_NS: Final = 180 * NS
+_FINE_TREND_PERIOD_NS: Final = 5 * NS
 RESTART_TOLERANCE_NS: Final = 1_500_000_000
 """Uptimes are rounded to seconds, so a smaller step back means nothing."""
 
@@ -276,6 +280,19 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     backup_parts: int = 0
 
 
+class Usage(Struct, frozen=True, gc=False, array_like=True):
+    """The revision of a member, and the fields of a `Measurement` that are also needed for longer."""
+
+    revision: int | None
+    at_ns: int
+    size_bytes: int | None
+    used_bytes: int | None
+    keys: int | None
+    compact_revision: int | None
+    watchers: int | None
+    memory_bytes: int | None
+
+
 class Certificate(Struct, frozen=True, gc=False):
     """The TLS certificate that a server presents: until when it is valid, in seconds since the epoch.
 
@@ -344,7 +361,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     hides_members: a proxy does not pass on the list, so `members` has only those that have responded through it
     contacts:     by peer. A report from before its present role does not count
     measurements: the last `KEPT_MEASUREMENTS` of this process, oldest first; measured: the observation of the last
-    growth:       how many bytes of the database had data, once per minute in the last hour: time, size
+    trend:        its usage, also before a restart: every 5 s for 3 min, and before that every minute for an hour
     started_ns:   when the process started, with the last observation that showed its uptime
     restart:      the last restart that was seen
     latency:      of its RPCs, as a leader or candidate
@@ -367,7 +384,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     contacts: Sourced[Mapping[str, Contact]] | None = None
     measurements: tuple[Measurement, ...] = ()
     measured: Observation | None = None
-    growth: tuple[tuple[int, int], ...] = ()
+    trend: tuple[Usage, ...] = ()
     started_ns: Sourced[int] | None = None
     restart: Sourced[Restart] | None = None
     latency: Sourced[Latency] | None = None
@@ -415,3 +432,20 @@ def with_status(report: MemberReport, status: MemberStatus, observation: Observa
         stopped=None,
         timed_out=None,
     )
+
+
+def with_measurement(report: MemberReport, measurement: Measurement, observation: Observation) -> MemberReport:
+    """Return the report with a new measurement, and with its trend."""
+    trend, at_ns = report.trend, measurement.at_ns
+    if not trend or at_ns - trend[-1].at_ns >= _FINE_TREND_PERIOD_NS:
+        kept: list[Usage] = []
+        for one in trend:
+            is_fine = at_ns - one.at_ns <= _FINE_TREND_NS
+            if at_ns - one.at_ns <= _TREND_NS and (
+                is_fine or not kept or one.at_ns - kept[-1].at_ns >= _TREND_PERIOD_NS
+            ):
+                kept.append(one)
+        revision = None if report.status is None else report.status.value.revision
+        trend = (*kept, Usage(revision, *(getattr(measurement, name) for name in Usage.__struct_fields__[1:])))
+    measurements = (*report.measurements[1 - KEPT_MEASUREMENTS :], measurement)
+    return replace(report, measurements=measurements, measured=observation, trend=trend)

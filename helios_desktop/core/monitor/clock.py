@@ -67,7 +67,5 @@ def _shifted(value: Any, by_ns: int, *, is_time: bool = False) -> Any:
 
 
 def _field(name: str, value: Any, by_ns: int) -> Any:
-    if name == "growth":
-        return tuple((at_ns + by_ns, size) for at_ns, size in value)
     is_time = name.endswith("_ns") and name not in DURATIONS
     return _shifted(value, -by_ns if name == _OFFSET else by_ns, is_time=is_time)

@@ -77,7 +77,10 @@ LATENCIES: Final = Quantity("ms", latency_text, latency_text)
 RATES: Final = Quantity("/s", rate_text, rate_text)
 COUNTS: Final = Quantity("", amount_text, short_count_text)
 SHARES: Final = Quantity("%", share_text, share_text)
-_BY_UNIT: Final = {one.unit: one for one in (LATENCIES, RATES, COUNTS, SHARES)}
+_SIZES: Final = (
+    Quantity(unit, partial(amount_text, unit=unit), partial(amount_text, unit=unit)) for unit in ("MB", "MB/s")
+)
+_BY_UNIT: Final = {one.unit: one for one in (LATENCIES, RATES, COUNTS, SHARES, *_SIZES)}
 
 
 @dataclass(frozen=True)

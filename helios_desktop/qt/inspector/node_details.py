@@ -11,7 +11,7 @@ from PySide6.QtGui import QGuiApplication
 from helios_desktop.core.cluster.advice import node_steps
 from helios_desktop.core.cluster.health import MemberHealth
 from helios_desktop.core.cluster.replication import LinkHealth, find_links
-from helios_desktop.core.cluster.rules.low_space import forecast_text
+from helios_desktop.core.cluster.space import forecast_text
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig

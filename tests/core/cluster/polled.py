@@ -32,6 +32,7 @@ class Member:
     missing_revisions: how much lower its revision is than it should be
     cut:              the peers to which it has no link
     listed:           the members in its list, if that is not all of them
+    measured:         more of its metrics, by their fields in `Measurement`
     """
 
     name: str
@@ -58,6 +59,7 @@ class Member:
     is_defragmenting: bool = False
     commit_index: int = 100
     applied_index: int = 100
+    measured: dict[str, int] = field(default_factory=dict)
 
 
 @dataclass
@@ -168,6 +170,9 @@ class PolledCluster(Scene):
                 name = f'etcd_network_peer_round_trip_time_seconds_%s{{To="{peer.number}"}}'
                 values |= {name % "count": 2, name % "sum": 2 * member.round_trip_ms / 1000}
         values = {name: value for name, value in values.items() if value}
+        values |= {
+            name: member.measured[one.field] for name, one in metrics.FIELDS.items() if one.field in member.measured
+        }
         return metrics.Scrape(member.took_ms, values, 2_000 if self._seconds else None, 3_600 + self._seconds)
 
     @property

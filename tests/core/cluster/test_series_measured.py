@@ -1,12 +1,13 @@
 """The graphs that rules declare get a sample with each measurement."""
 
 from helios_desktop.core.cluster.rules import GRAPHS
+from helios_desktop.core.sources.etcd.metrics import FIELDS
 from tests.core.cluster.polled import QUOTA, PolledCluster
 
 
 def test_each_member_has_a_series_for_the_graphs_of_rules() -> None:
     cluster = PolledCluster(2, calm_s=0)
-    cluster.change("b", size=QUOTA // 4, syncs=6)
+    cluster.change("b", size=QUOTA // 4, syncs=6, measured={one.field: 1 for one in FIELDS.values()})
     cluster.run(6)
     found = {
         key.name: series.values.tolist()

@@ -1,13 +1,22 @@
 """The cluster refuses writes because a database reached its quota. The alarm stays when there is space again."""
 
 from collections.abc import Iterator
+from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
-from helios_desktop.core.cluster.measured import FREE_SPACE, NEARLY_FULL, find_alarm, measured_members, quota_share
+from helios_desktop.core.cluster.measured import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.cluster.space import FREE_SPACE, HISTORY, KEYS, REMEDIES, content_clues, find_content
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.incident import Clue
+
+_FULL_OF: Final = {KEYS: "database full of keys", HISTORY: "database full of old versions"}
+_DISARM: Final = Step(
+    "Finally, disarm the alarm.",
+    "Writes are refused until then, even if there is space again.",
+    "{etcdctl} alarm disarm",
+)
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -18,9 +27,15 @@ def _find(facts: Facts) -> Iterator[Finding]:
     fullest = max(shares, key=shares.__getitem__, default=None)
     detail, text = "space alarm", f"{alarm.value.node or 'A member'} has raised an alarm for lack of space."
     percent = None
+    reasons: tuple[Clue, ...] = ()
     if fullest is not None and shares[fullest] >= NEARLY_FULL:
         percent = float(round(100 * shares[fullest]))
         detail, text = "full database", f"The database of {fullest} is full: it has reached its quota."
+        report = facts.evidence.observers[fullest].report
+        content = find_content(report)
+        reasons = content_clues("no_space", content, report)
+        if content is not None and not content.is_probable:
+            detail = _FULL_OF.get(content.kind, detail)
     clue = Clue(kind="no_space", text=text, message=alarm.observation, value=percent or 0)
     if detail == "space alarm" and alarm.value.node in shares:
         text += f" Its database uses only {with_unit(round(100 * shares[alarm.value.node]), '%')} of its quota now."
@@ -31,7 +46,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         since_ns=alarm.at_ns,
         detail=detail,
         value=percent,
-        clues=(clue,),
+        clues=(clue, *reasons),
     )
 
 
@@ -54,12 +69,9 @@ RULE = Rule(
             "{etcdctl} endpoint status --cluster -w table",
         ),
         *FREE_SPACE,
-        Step(
-            "Finally, disarm the alarm.",
-            "Writes are refused until then, even if there is space again.",
-            "{etcdctl} alarm disarm",
-        ),
+        _DISARM,
     ),
+    advice_by_clue={kind: (*steps, _DISARM) for kind, steps in REMEDIES.items()},
     review=(
         Step(
             "Check how much space is left.",

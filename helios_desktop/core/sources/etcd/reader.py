@@ -10,7 +10,6 @@ from msgspec.structs import replace
 from helios_desktop.core.model.messages import LAST_TIME_S, MAX_INT64, Uptime
 from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation
 from helios_desktop.core.model.report import (
-    KEPT_MEASUREMENTS,
     Capabilities,
     Certificate,
     Contact,
@@ -21,6 +20,7 @@ from helios_desktop.core.model.report import (
     MemberStatus,
     Restart,
     Sourced,
+    with_measurement,
     with_status,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -58,8 +58,6 @@ CAPABILITIES: Final = Capabilities(
     ),
     programs={"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": "etcd"},
 )
-GROWTH_PERIOD_NS: Final = 60 * NS
-_MAX_GROWTH_SAMPLES: Final = 60
 _KEPT_DATA_HASHES: Final = 16
 """A confirmed difference must outlast later comparisons that have no result."""
 _UPTIME_TOLERANCE_NS: Final = 3 * NS
@@ -264,12 +262,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         round_trips_ms=tuple((name, round_trips[peer]) for peer, name in names.items() if peer in round_trips),
         snapshot_ms=1000 * scrape.values.get(metrics.SNAPSHOT_SECONDS, 0) / snapshots if snapshots else None,
     )
-    measurement = replace(measurement, **metrics.fields_of(scrape))
-    growth = report.growth
-    if measurement.used_bytes is not None and (not growth or at_ns - growth[-1][0] >= GROWTH_PERIOD_NS):
-        growth = (*growth[1 - _MAX_GROWTH_SAMPLES :], (at_ns, measurement.used_bytes))
-    measurements = (*report.measurements[1 - KEPT_MEASUREMENTS :], measurement)
-    return memory, replace(report, measurements=measurements, measured=observation, growth=growth)
+    return memory, with_measurement(report, replace(measurement, **metrics.fields_of(scrape)), observation)
 
 
 def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation) -> MemberReport:

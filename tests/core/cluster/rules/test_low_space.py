@@ -7,15 +7,16 @@ from tests.core.cluster.polled import QUOTA, PolledCluster
 
 def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
     cluster = PolledCluster(1, calm_s=0)
-    for minute in range(6):
-        cluster.change("a", used=1_500_000_000 + minute * 10_000_000, size=1_590_000_000)
+    for minute in range(16):
+        cluster.change("a", used=1_400_000_000 + minute * 1_000_000, size=1_590_000_000)
         cluster.run(60)
     assert cluster.state.health.level is Health.HEALTHY
-    cluster.change("a", used=1_560_000_000, size=1_610_000_000)
+    cluster.change("a", used=1_416_000_000, size=1_610_000_000)
     cluster.run(2)
     assert cluster.state.health.headline == "The database is nearly full"
     assert cluster.state.health.findings[0].text == (
-        "The database of a uses 80\xa0% of its quota (1.61 of 2\xa0GB). At its present growth, it is full in 44\xa0min."
+        "The database of a uses 80\xa0% of its quota (1.61 of 2\xa0GB). At its present growth, "
+        "it will be full in 9\xa0h."
     )
     for size, is_over in ((1_590_000_000, False), (1_610_000_000, False), (1_490_000_000, True)):
         cluster.change("a", used=size, size=size)

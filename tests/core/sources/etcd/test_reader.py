@@ -51,7 +51,9 @@ def test_measurement_has_the_counts_of_its_interval() -> None:
     last = report.measurements[-1]
     assert (last.since_ns, last.at_ns, last.syncs, last.sync_ms, last.size_bytes) == (at(123), at(125), 4, 250, None)
     assert (last.links, last.links_since_ns) == (2, at(121))
-    assert report.growth == ((at(1), 500), (at(61), 500), (at(121), 500))
+    cluster.run(180)
+    trend = [(one.at_ns, one.used_bytes) for one in cluster.report("a:1").trend]
+    assert trend == [(at(second), 500) for second in (1, 61, *range(121, 302, 6))]
 
 
 def test_contacts_are_only_between_the_leader_and_the_others() -> None:

@@ -1,0 +1,37 @@
+"""The database keeps growing, and will be full within 4 h at the rate of the last 15 min. It is unknown with what.
+
+A faster growth is found sooner: after 3 min if 30 min are left, and after 30 s if 3 min are. Growth that each
+compaction undoes does not count.
+"""
+
+from functools import partial
+
+from helios_desktop.core.cluster.rule import Rule, Scope, Step, is_measured
+from helios_desktop.core.cluster.space import CHECK_SIZES, COUNT_KEYS, FREE_SPACE, REMEDIES, find_lack_of_space
+
+RULE = Rule(
+    name="filling_up",
+    condition=partial(find_lack_of_space, rule="filling_up"),
+    scope=Scope.CONDITION,
+    rank=63,
+    reads="the size, the size in use and the quota of the database",
+    mixin_alerts=("etcdExcessiveDatabaseGrowth",),
+    label="Filling up",
+    active="the database is filling up",
+    resolved="the database was filling up{duration} ({detail})",
+    why="the database keeps growing towards its quota, at which it would reject all writes",
+    begins="The database began to run out of space",
+    ends="It no longer ran out of space",
+    advice=(
+        COUNT_KEYS._replace(
+            what="Find out what grows: the keys under one prefix, their values, or the history.",
+            why="If it is keys or values, stop the client that writes them. The next steps only free the history.",
+        ),
+        *FREE_SPACE,
+        Step("If the data needs that much space, raise --quota-backend-bytes on all members."),
+    ),
+    advice_by_clue=REMEDIES,
+    review=(CHECK_SIZES,),
+    graphs=("keys", "history", "quota"),
+    can_see=is_measured,
+)

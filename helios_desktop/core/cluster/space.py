@@ -1,0 +1,233 @@
+"""Whether the database runs out of space, what fills it, and what helps against that.
+
+One lack of space is one incident: that of `key_flood`, `no_compaction`, `filling_up` or `low_space`, whichever fits
+when it begins. The databases of all members are about as large, so only the fullest one is looked at.
+"""
+
+from collections.abc import Iterator
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.facts import Facts
+from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.measured import NEARLY_FULL, find_alarm, measured_members, quota_share
+from helios_desktop.core.cluster.rule import ON_HOST, Step
+from helios_desktop.core.cluster.trend import Rise, steady_rise
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import MemberReport, Usage
+from helios_desktop.core.model.timestamps import NS
+
+KEYS: Final = "keys"
+HISTORY: Final = "history"
+GAPS: Final = "gaps"
+
+_MINUTE_NS: Final = 60 * NS
+_HOUR_NS: Final = 60 * _MINUTE_NS
+_DAY_NS: Final = 24 * _HOUR_NS
+_LONG_NS: Final = 15 * _MINUTE_NS
+"""Each third of it has one of Kubernetes' compactions."""
+_HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * _MINUTE_NS: 30 * _MINUTE_NS, 30 * NS: 3 * _MINUTE_NS}
+"""By the time for which a growth has lasted: how far ahead it counts."""
+_MAX_FORECAST_NS: Final = 60 * _DAY_NS
+_ENOUGH_SPACE: Final = 0.75
+"""Below this share, it is no longer nearly full."""
+_URGENT_PERCENT: Final = 95
+_CAUSES: Final = ("key_flood", "no_compaction", "filling_up", "low_space")
+
+_BACK_UP: Final = Step("Back up the data.", command="{etcdctl} snapshot save backup.db")
+_COMPACT: Final = Step(
+    "Compact the history, up to the revision in the status.",
+    "That deletes the old versions of all keys for good.",
+    "{etcdctl} compact --physical REVISION",
+)
+_DEFRAGMENT: Final = Step(
+    "Then defragment one member after the other, the leader last.",
+    "Only that makes the file smaller. A member does not respond meanwhile.",
+    "{etcdctl} --endpoints=MEMBER --command-timeout=5m defrag",
+)
+FREE_SPACE: Final = (_BACK_UP, _COMPACT, _DEFRAGMENT)
+COUNT_KEYS: Final = Step(
+    "Find the prefix with the most keys, and stop the client that creates them.",
+    "A compaction does not remove keys that still exist.",
+    "{etcdctl} get '' --prefix --keys-only | grep . | cut -d/ -f1-3 | uniq -c | sort -rn | head",
+)
+COMPACT_REGULARLY: Final = Step(
+    "Turn on automatic compaction on all members, or let it keep less.",
+    "That is --auto-compaction-retention=1h. In Kubernetes the API server compacts: check --etcd-compaction-interval.",
+    ON_HOST + "journalctl -u {unit} -g 'finished scheduled compaction' -n 3",
+)
+REMEDIES: Final = {
+    KEYS: (
+        COUNT_KEYS,
+        _BACK_UP,
+        Step(
+            "Delete the keys that nobody needs, if possible through their application.",
+            "If all are needed, raise --quota-backend-bytes on all members instead.",
+            "{etcdctl} del --prefix PREFIX",
+        ),
+        _COMPACT._replace(what="Only after that, compact the history up to the revision in the status."),
+        _DEFRAGMENT,
+    ),
+    HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),
+    GAPS: (_BACK_UP, _DEFRAGMENT),
+}
+"""By the kind of `Content`."""
+CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdctl} endpoint status --cluster -w table")
+
+
+class Content(NamedTuple):
+    """What takes most of the space.
+
+    kind:  `KEYS` that exist, their `HISTORY`, or the `GAPS` that a compaction leaves in the file
+    cause: the rule that names it, if the evidence is enough for one
+    """
+
+    kind: str
+    text: str
+    cause: str = ""
+    is_probable: bool = False
+
+
+class _Forecast(NamedTuple):
+    rise: Rise
+    left_ns: int
+
+
+def fullest(facts: Facts) -> tuple[float, str]:
+    """Return the largest share of a quota that is used, and its member; 0 and "" if that is unknown."""
+    shares = ((share, node) for node, report in measured_members(facts) if (share := quota_share(report)) is not None)
+    return max(shares, default=(0.0, ""))
+
+
+def _forecast(report: MemberReport, span_ns: int) -> _Forecast | None:
+    """Return when the database is full if it grows as in that time. New data first fills the gaps in the file."""
+    latest = report.measurements[-1]
+    rise = steady_rise(report.trend, lambda one: one.used_bytes, span_ns)
+    if rise is None or latest.used_bytes is None or not latest.quota_bytes:
+        return None
+    return _Forecast(rise, round(max(0, latest.quota_bytes - latest.used_bytes) / rise.per_ns))
+
+
+def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
+    """Return the forecast if the database will be full soon."""
+    latest, margin = report.measurements[-1], 2 if is_open else 1
+    used, quota = latest.used_bytes or 0, latest.quota_bytes or 0
+    grown = used - min((one.used_bytes or 0 for one in report.trend), default=used)
+    if grown * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota - used:
+        return None  # the usual case, which must be cheap
+    for span_ns, horizon_ns in _HORIZONS_NS.items():
+        found = _forecast(report, span_ns)
+        if found is None or found.left_ns > margin * horizon_ns:
+            continue
+        first, last, _per_ns = found.rise
+        content = _growth_content(first, last)
+        if is_open or last.compact_revision == 0 or (content is not None and content.kind == KEYS):
+            return found
+        # The next compaction may undo it. It probably does if the file has been this full before, or if it is due.
+        is_new_peak = (last.size_bytes or 0) > (first.size_bytes or 0)
+        if is_new_peak and (span_ns == _LONG_NS or found.left_ns <= min(_HORIZONS_NS.values())):
+            return found
+    return None
+
+
+def _left_text(left_ns: int) -> str:
+    # More digits would pretend that the forecast is exact.
+    unit_ns = _MINUTE_NS if left_ns < 2 * _HOUR_NS else _HOUR_NS if left_ns < 2 * _DAY_NS else _DAY_NS
+    return f"full in {age_text(max(1, left_ns // unit_ns) * unit_ns)}"
+
+
+def forecast_text(report: MemberReport) -> str:
+    """Return the forecast as a phrase, such as `full in 3 h`; "" if the database does not keep growing."""
+    if not report.measurements:
+        return ""
+    found = _threat(report, is_open=False) or _forecast(report, _LONG_NS)
+    return "" if found is None or found.left_ns >= _MAX_FORECAST_NS else _left_text(found.left_ns)
+
+
+def _growth_content(first: Usage, last: Usage) -> Content | None:
+    """Return what was added between two samples. Only counts are known, and a few values can be very large."""
+    if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
+        return None
+    keys, writes = last.keys - first.keys, last.revision - first.revision
+    if writes <= 0 or first.compact_revision is None or last.compact_revision is None:
+        return None
+    was_compacted = last.compact_revision > first.compact_revision
+    is_history_short = last.compact_revision - first.compact_revision >= writes / 2
+    within = f"Within {rough_age_text(last.at_ns - first.at_ns)}"
+    if keys >= writes / 3 or (is_history_short and keys >= max(writes, first.keys) / 100):
+        text = f"{within}, the number of keys rose from {count_text(first.keys)} to {count_text(last.keys)}."
+        return Content(KEYS, text, "key_flood", is_probable=keys < writes / 2 and not is_history_short)
+    if keys <= writes / 100 and not was_compacted:
+        when = "in that time" if last.compact_revision else "then or before"
+        text = f"{within}, {count_text(writes, 'write')} added old versions, but hardly any keys."
+        return Content(HISTORY, f"{text} There was no compaction {when}.", "no_compaction")
+    return None
+
+
+def _present_content(last: Usage) -> Content | None:
+    if last.keys is None or last.revision is None or last.compact_revision is None:
+        return None
+    writes = last.revision - last.compact_revision
+    since = "since the last compaction" if last.compact_revision else "that were never compacted"
+    counts = f"it has {count_text(last.keys, 'key')}, and the history of {count_text(writes, 'write')} {since}."
+    if writes >= 10 * last.keys:
+        cause = "" if last.compact_revision else "no_compaction"
+        return Content(HISTORY, f"Old versions probably fill the database: {counts}", cause, is_probable=True)
+    if last.keys >= (4 if last.compact_revision else 0.8) * writes:
+        return Content(KEYS, f"Keys that still exist probably fill the database: {counts}", is_probable=True)
+    return None
+
+
+def find_content(report: MemberReport) -> Content | None:
+    """Return what fills a database that is nearly full; None if that is unknown."""
+    if not report.trend:
+        return None
+    last = report.trend[-1]
+    used, size = last.used_bytes or 0, last.size_bytes or 0
+    if 0 < used <= size / 2:
+        return Content(GAPS, f"Most of the file is free space: only {size_text(used, size)} are in use.")
+    first = next((one for one in reversed(report.trend) if 0 < (one.used_bytes or 0) <= used / 2), None)
+    return _present_content(last) if first is None else _growth_content(first, last)
+
+
+def content_clues(rule: str, content: Content | None, report: MemberReport) -> tuple[Clue, ...]:
+    """Return the clue that selects the advice of a rule."""
+    return () if content is None else (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
+
+
+def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
+    """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
+    share, node = fullest(facts)
+    cause = next((one.cause for one in facts.state.open_incidents if one.cause in _CAUSES), "")
+    if not node or cause not in ("", rule):
+        return
+    report = facts.evidence.observers[node].report
+    is_nearly_full = share >= (_ENOUGH_SPACE if cause else NEARLY_FULL)
+    threat = _threat(report, is_open=bool(cause))
+    if not (threat or is_nearly_full):
+        return
+    # A database that gets full has not recovered, so an open incident stays. After a repair, the sizes can be old.
+    if not cause and (find_alarm(facts, "no_space") or facts.incident(cause="no_space")):
+        return
+    content = find_content(report) if threat is None else _growth_content(threat.rise.first, threat.rise.last)
+    if rule != (cause or (content and content.cause) or ("low_space" if is_nearly_full else "filling_up")):
+        return
+    latest, percent = report.measurements[-1], round(100 * share)
+    sizes = size_text(latest.size_bytes or 0, latest.quota_bytes)
+    text = f"The database of {node} uses {with_unit(percent, '%')} of its quota ({sizes})."
+    if share < 1 and (forecast := forecast_text(report) if threat is None else _left_text(threat.left_ns)):
+        text += f" At its present growth, it will be {forecast}."
+    yield Finding(
+        text=text if content is None else f"{text} {content.text}",
+        evidence=report.measured,
+        since_ns=latest.at_ns,
+        is_probable=content is not None and content.cause == rule and content.is_probable,
+        detail=f"{sizes} on {node}",
+        value=percent,
+        severity=Severity.CRITICAL if percent >= _URGENT_PERCENT else None,
+        clues=(
+            Clue(kind=rule, text=text, message=report.measured, value=percent),
+            *content_clues(rule, content, report),
+        ),
+    )

@@ -1,0 +1,39 @@
+"""Whether something that a member uses keeps rising. A step, a burst and a sawtooth do not."""
+
+from collections.abc import Callable, Sequence
+from itertools import pairwise
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.report import Usage
+
+_PARTS: Final = 3
+
+
+class Rise(NamedTuple):
+    """A steady rise from one sample to another. `per_ns` is its lowest rate."""
+
+    first: Usage
+    last: Usage
+    per_ns: float
+
+
+def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> Rise | None:
+    """Return the rise in the last `span_ns`, if both the lowest and the highest value rose from each third to the next.
+
+    Returns None if it did not, or if not all of that time is known.
+    """
+    if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
+        return None
+    since_ns = trend[-1].at_ns - span_ns
+    known = [(amount, one) for one in trend if one.at_ns > since_ns and (amount := value(one)) is not None]
+    parts: list[list[tuple[int, int]]] = [[] for _part in range(_PARTS)]
+    for amount, one in known:
+        parts[min(_PARTS - 1, (one.at_ns - since_ns) * _PARTS // span_ns)].append((amount, one.at_ns))
+    if not all(parts):
+        return None
+    per_ns = min(
+        (after - before) / max(1, after_ns - before_ns)
+        for extreme in (min, max)
+        for (before, before_ns), (after, after_ns) in pairwise(map(extreme, parts))
+    )
+    return Rise(known[0][1], known[-1][1], per_ns) if per_ns > 0 else None

@@ -1,0 +1,28 @@
+"""Watchers that pile up. The lab has a fast leak."""
+
+from helios_desktop.core.model.formatting import MB
+from tests.core.cluster.polled import PolledCluster
+
+
+def watch(cluster: PolledCluster, names: str, watchers: int, seconds: int) -> None:
+    cluster.change(names, measured={"watchers": watchers, "memory_bytes": 100 * MB + 5_000 * watchers})
+    cluster.run(seconds)
+
+
+def test_slow_leak_of_watchers_is_found_and_ends_with_its_client() -> None:
+    cluster = PolledCluster(1, calm_s=0)
+    for minute in range(47):
+        watch(cluster, "a", 30_000 + 60 * minute, 60)
+    assert cluster.story == [("leaked_watchers", "a", False)]
+    watch(cluster, "a", 12_000, 20)
+    assert cluster.story == [("leaked_watchers", "a", True)]
+
+
+def test_jump_counts_unless_the_watchers_come_from_other_members() -> None:
+    cluster = PolledCluster(calm_s=0)
+    watch(cluster, "abc", 15_000, 10)
+    watch(cluster, "bc", 0, 0)
+    watch(cluster, "a", 45_000, 10)
+    assert cluster.story == []
+    watch(cluster, "a", 85_000, 10)
+    assert cluster.story == [("leaked_watchers", "a", False)]
