@@ -34,7 +34,8 @@ MAX_RATIO: Final = 500
 """Real logs are compressed by a factor of 10 to 100."""
 FREE_BYTES: Final = 64 << 20
 """What may be unpacked whatever the ratio."""
-_CHUNK: Final = 1 << 18
+_CHUNK: Final = 1 << 16
+_REPORT_EVERY: Final = 1 << 18
 _HEAD: Final = 4096
 _MAX_DEPTH: Final = 5
 _MAX_NAME: Final = 300
@@ -201,7 +202,7 @@ class _Reading:
         self._unpacked += size
         if self._unpacked > FREE_BYTES + MAX_RATIO * self._done or len(self.files) > MAX_FILES:
             raise _TooLargeError
-        if self._done + self._unpacked - self._reported >= _CHUNK:
+        if self._done + self._unpacked - self._reported >= _REPORT_EVERY:
             self._report()
 
     def _report(self) -> None:

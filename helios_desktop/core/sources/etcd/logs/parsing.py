@@ -56,6 +56,7 @@ _CRASH: Final = re.compile(r"panic: |fatal error: |unexpected fault address |SIG
 _UNIT: Final = re.compile(
     r"([\w@.-]+)\.service: (?:Main process exited|Failed with|Killing|A process .* OOM|Start req)"
 )
+_NAMES: Final = frozenset({"etcd", "etcd-member", "k3s", "k3s-server", "k0scontroller", "snap.microk8s.daemon-etcd"})
 _OUT_OF_MEMORY: Final = re.compile(r"(?:Memory cgroup o|O)ut of memory: Killed process \d+ \(([\w.-]+)\)")
 
 
@@ -262,7 +263,7 @@ class _Parser:
                     raise ValueError  # noqa: TRY301 - a number at its end can be cut, so it is as damaged as the others
                 writer = self._writer(host, program)
                 self._add(writer, stamp, _old_time_s(writer, fields["ts"], stamp), fields, len(text))
-            elif program.startswith("etcd") and (fields := translated(text)):
+            elif "etcd" in program and (fields := translated(text)):
                 # As a service, etcd 3.4 leaves the time and the level to the journal.
                 writer = self._writer(host, program)
                 if at_s := _time_s(writer, stamp):
@@ -280,20 +281,19 @@ class _Parser:
             level, writer = "panic", self._writers.get((host, program))
         elif program in {"systemd", "kernel", ""} and (found := _UNIT.match(text) or _OUT_OF_MEMORY.match(text)):
             level, text = "systemd", text if found.re is _UNIT else found[0]
-            writer = self._writer_named(host, found[1], is_unit=found.re is _UNIT)
+            writer = self._writer_named(host, found[1])
         else:
             return
         if writer and writer.is_etcd and _FIRST_S < (at_s := _time_s(writer, stamp)) < _LAST_S:
             self._keep(writer, self._number, at_s, {"level": level, "msg": text})
 
-    def _writer_named(self, host: str, name: str, *, is_unit: bool) -> _Writer | None:
+    def _writer_named(self, host: str, name: str) -> _Writer | None:
         """Return the writer that a unit or process belongs to, if there is no doubt."""
-        if writer := self._writers.get((host, name)) or self._writers.get((host, name.removesuffix("-server"))):
+        if writer := self._writers.get((host, name)):
             return writer
         # The program can have another name than its unit, as k0s has, and `journalctl -o cat` shows none.
         on_host = [writer for (other, _), writer in self._writers.items() if other == host and writer.is_etcd]
-        is_named = name in {"etcd", "etcd-member", "k3s", "k0scontroller"} if is_unit else name == "etcd"
-        return on_host[0] if is_named and len(on_host) == 1 else None
+        return on_host[0] if name in _NAMES and len(on_host) == 1 else None
 
 
 def _is_etcd(message: str, caller: str) -> bool:

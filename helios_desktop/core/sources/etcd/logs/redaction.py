@@ -22,6 +22,8 @@ _PLAIN: Final = re.compile(r"[\w.µ-]{0,16}|[\d.:]{0,21}|[\d.]{1,20}[mµn]?s")
 _REPLACEMENTS: Final = tuple(
     (re.compile(pattern), replacement)
     for pattern, replacement in (
+        # The few texts of etcd in which a key or a user follows without quotes.
+        (r"(?s)(keyIndex |existing key |existingMaxKey: |request to user ).*", rf"\1{_HIDDEN}"),
         (r"://(?:(?!://)\S)*@", "://"),
         # The path of a discovery URL is its token.
         (r'(\bhttps?://[^\s/?#",]*)[/?#][^\s",]*', r"\1"),

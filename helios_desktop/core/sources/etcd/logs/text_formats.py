@@ -103,7 +103,8 @@ def old_fields(text: str) -> dict[str, Any] | None:
     if not (found := _OLD.match(text)):
         return None
     raft_time, raft_level, time, level, package = found.groups("")
-    message = text[found.end() :]
+    # The texts about authentication contain users and tokens.
+    message = "authentication" if package == "auth" else text[found.end() :]
     fields = {"level": _LEVELS.get(level or raft_level, "info"), "ts": time or raft_time.replace("/", "-")}
     fields |= {"caller": f"{package or 'raft'}/", "msg": message}
     return fields if raft_time or package == "raft" else fields | (translated(message) or {})
