@@ -95,7 +95,8 @@ def _shift(log: MemberLog, offset_ns: int) -> None:
     if offset_ns:
         for entry in log.entries:
             entry.at_ns -= offset_ns
-            entry.line = replace(entry.line, at_ns=entry.at_ns)
+            span_ns = entry.line.span_ns and (entry.line.first_ns - offset_ns, entry.line.last_ns - offset_ns)
+            entry.line = replace(entry.line, at_ns=entry.at_ns, span_ns=span_ns)
         log.covered = [(first_ns - offset_ns, last_ns - offset_ns) for first_ns, last_ns in log.covered]
         log.written = [(first_ns - offset_ns, last_ns - offset_ns) for first_ns, last_ns in log.written]
 

@@ -6,6 +6,7 @@ from enum import Enum, auto
 from typing import Final
 
 from helios_desktop.core.sources.etcd.logs.line import LogLine
+from helios_desktop.core.sources.etcd.logs.messages import duration_ns
 
 
 class Says(Enum):
@@ -131,6 +132,12 @@ def read_entry(line: LogLine) -> Entry:
     says = Says.CRASH if line.level in {"fatal", "panic"} else _MESSAGES.get(line.msg, Says.OTHER)
     peer = next((as_id(line.fields[name]) for name in _PEER_FIELDS if name in line.fields), "")
     return Entry(line.at_ns, line, says, as_id(line.fields.get("local-member-id")), peer)
+
+
+def heartbeat_pause_ns(entry: Entry) -> int:
+    """Return how long a leader sent no heartbeat, by a line that says `LATE_HEARTBEAT`. It tolerates two intervals."""
+    fields = entry.line.fields
+    return duration_ns(fields.get("exceeded-duration")) + 2 * duration_ns(fields.get("heartbeat-interval"))
 
 
 @dataclass(frozen=True, slots=True)

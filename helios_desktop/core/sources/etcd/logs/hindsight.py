@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
+from helios_desktop.core.sources.etcd.logs.contacts import contact_faults
 from helios_desktop.core.sources.etcd.logs.entries import Entry, as_id
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, identify, merge_spans
@@ -16,7 +17,7 @@ from helios_desktop.core.sources.etcd.logs.reigns import Past
 from helios_desktop.core.sources.etcd.logs.stops import Ending, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, find_successions
 from helios_desktop.core.sources.etcd.logs.timelines import Run, Timeline
-from helios_desktop.core.sources.etcd.logs.upkeep import election_faults
+from helios_desktop.core.sources.etcd.logs.upkeep import data_faults, election_faults, membership_faults, restart_faults
 
 
 def read_history(files: Sequence[LogFile]) -> list[LogHistory]:
@@ -44,7 +45,9 @@ def _history(cluster: ClusterLogs) -> LogHistory:
 
 def _faults(past: Past, stops: Stops, successions: list[Succession]) -> list[LoggedFault]:
     faults = [stop.fault(past) for stop in stops.all if stop.ending is not Ending.REMOVED]
-    return [*faults, *election_faults(past, successions, faults)]
+    faults += contact_faults(past, successions, faults)
+    faults += election_faults(past, successions, faults)
+    return [*faults, *restart_faults(past, stops), *membership_faults(past), *data_faults(past)]
 
 
 def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:

@@ -5,7 +5,7 @@ from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
-from itertools import pairwise
+from itertools import islice, pairwise
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
@@ -64,6 +64,14 @@ class MemberLog:
             if self.entries[index].at_ns > until_ns:
                 return
             yield self.entries[index]
+
+    def next_written_ns(self, after_ns: int) -> int | None:
+        """Return when it next wrote a line, as far as the seconds tell; None if it wrote none."""
+        index = bisect_left(self.written, after_ns, key=lambda span: span[1])
+        times = [entry.at_ns for entry in islice(self.between(after_ns, 2**80), 1)]
+        if index < len(self.written):
+            times.append(max(self.written[index][0], after_ns) + NS - 1)
+        return min(times, default=None)
 
     def last_written_ns(self, before_ns: int) -> int:
         """Return a time at or after which it wrote its last line before `before_ns`; 0 if there is none."""

@@ -9,8 +9,9 @@ from typing import Final, TypeVar
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.entries import Config, Entry, Says, as_id
-from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, Span
-from helios_desktop.core.sources.etcd.logs.timelines import Run, Stay, Timeline, Timers, read_timeline
+from helios_desktop.core.sources.etcd.logs.history import LoggedFault
+from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, Span, merge_spans
+from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run, Stay, Timeline, Timers, read_timeline
 
 T = TypeVar("T")
 
@@ -91,6 +92,10 @@ class Past:
         index = bisect_right(times, after_ns)
         return times[index] if index < len(times) else None
 
+    def is_awaited(self, member: str, at_ns: int) -> bool:
+        """Return whether the member was added, and had shown no sign of life by then."""
+        return member not in self._first_config.members and (self.next_sign_of_life(member, 0) or NEVER) > at_ns
+
     def config(self, member: str, at_ns: int) -> Config:
         """Return the member list of a member at that time; if its log has none by then, that of the others."""
         for configs in (self._configs.get(member, []), self._all_configs):
@@ -149,6 +154,23 @@ class Past:
         return None
 
 
+class FaultTimes:
+    """When members had any of some faults. The name "" stands for any member."""
+
+    def __init__(self, faults: Iterable[LoggedFault]) -> None:
+        spans: dict[str, list[Span]] = defaultdict(list)
+        for fault in faults:
+            for name in ("", *fault.members):
+                spans[name].append((fault.since_ns, NEVER if fault.until_ns is None else fault.until_ns))
+        self._spans = {name: merge_spans(own, 0) for name, own in spans.items()}
+
+    def overlap(self, name: str, since_ns: int, until_ns: int | None) -> bool:
+        """Return whether the member had one at any point of that time."""
+        spans = self._spans.get(name, [])
+        index = bisect_right(spans, NEVER if until_ns is None else until_ns, key=lambda span: span[0])
+        return index > 0 and spans[index - 1][1] >= since_ns
+
+
 def _setbacks(timeline: Timeline) -> Iterator[tuple[str, Run, Run]]:
     """Yield the member and each of its processes that began with a lower term than the one before it had."""
     for before, run in pairwise(run for run in timeline.runs if run.term or run.raft_start):
@@ -160,7 +182,7 @@ def _setbacks(timeline: Timeline) -> Iterator[tuple[str, Run, Run]]:
 def _configs(timeline: Timeline) -> list[tuple[int, Config]]:
     configs = []
     for run in timeline.runs:
-        if run.config is not None and not run.is_replaying:
+        if run.config is not None:
             configs.append((run.since_ns, run.config))
         configs += [(entry.at_ns, config) for entry, config in run.changes]
     return configs

@@ -15,7 +15,7 @@ from helios_desktop.core.sources.etcd.logs.identities import Span
 from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, Past, error_of
 from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVER, Run, Stay, Timeline
 
-_CLOSED: Final = re.compile(r"\bEOF\b|connection reset|connection refused")
+_CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused")
 _REFUSED: Final = re.compile("connection refused")
 _RECONNECT_NS: Final = NS // 2
 """A connection that is back sooner was only replaced. That happens long after a machine is back."""
@@ -181,14 +181,11 @@ class Stops:
             error, at_ns = error_of(entry), entry.at_ns
             until_ns = self._past.next_sign_of_life(member, at_ns + _RECONNECT_NS) or NEVER
             if _REFUSED.search(error):
-                if self._past.next_sign_of_life(member, 0) not in {None, until_ns} or not self._was_added(member):
+                if not self._past.is_awaited(member, at_ns):
                     yield Stop(member, Ending.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, until_ns, [entry])
             else:
                 ending = Ending.CUT if "unexpected EOF" in error or "reset" in error else Ending.CLOSED
                 yield Stop(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, until_ns, [entry], run)
-
-    def _was_added(self, member: str) -> bool:
-        return member not in self._past.config("", 0).members
 
 
 def _first(entries: list[Entry], since_ns: int, until_ns: int) -> Entry | None:

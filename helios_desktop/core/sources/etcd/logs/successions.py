@@ -7,7 +7,8 @@ So the lines about an election are milliseconds apart, and the begin of the outa
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from helios_desktop.core.sources.etcd.logs.entries import Entry, Says
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, heartbeat_pause_ns
 from helios_desktop.core.sources.etcd.logs.history import LoggedOutage
 from helios_desktop.core.sources.etcd.logs.identities import Span
 from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, Past, Reign
@@ -37,36 +38,48 @@ def find_successions(past: Past, stops: Stops) -> list[Succession]:
 
 def _succession(past: Past, stops: Stops, old: Reign) -> Succession | None:
     new = old.following
-    if new is not None and _is_split(past, old, new):
+    if new is not None and is_split(past, old, new):
         return None
     end_ns = NEVER if new is None else new.since_ns
-    last_ns = max(stay.since_ns for stay in old.stays if stay is old.stays[0] or stay.since_ns <= end_ns)
-    stop = stops.during(old.leader, last_ns + 1, end_ns + DELAY_NS)
+    joined_ns = max(stay.since_ns for stay in old.stays if stay is old.stays[0] or stay.since_ns <= end_ns)
+    stop = stops.during(old.leader, joined_ns + 1, end_ns + DELAY_NS)
     if new is not None and (handover := _handover(past, old, new)):
         return Succession(old, handover, stop=stop)
-    losses = _losses(past, stops, old, end_ns)
-    blocking = past.blocking(old.leader, min(end_ns, last_ns if new is None else end_ns))
-    causes = [*_causes(past, old, end_ns), *([stop.ended] if stop else []), *losses[blocking - 1 : blocking]]
-    is_elected = new is not None and new.elected is not None and _is_contested(old, new)
-    if not causes and not losses:
-        return None if new is None else Succession(old)
-    is_proved = len(losses) >= blocking or (is_elected and new is not None and _is_direct(old, new))
-    if new is None or new.elected is None:
-        # Whoever has no log here may have elected a leader at once.
-        is_proved = is_proved and new is None
-    if not causes and not is_elected and not any(stay.left for stay in old.last_stays):
-        return None if new is None else Succession(old)
+    outage = _outage(past, stops, old, stop)
+    return None if new is None and outage is None else Succession(old, None, outage, stop)
+
+
+def _outage(past: Past, stops: Stops, old: Reign, stop: Stop | None) -> LoggedOutage | None:
+    new = old.following
+    end_ns = NEVER if new is None else new.since_ns
+    last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
+    losses, blocking = _losses(past, stops, old, last_ns, end_ns), past.blocking(old.leader, last_ns)
+    causes = [*_own_account(past, old, end_ns), *([stop.ended] if stop else []), *losses[blocking - 1 : blocking]]
+    is_elected = new is not None and _is_won(old, new)
+    if not causes and not (losses and (is_elected or any(stay.left for stay in old.last_stays))):
+        return None
     if not causes and new is None and _goes_on(past, old):
         return None
-    began = _began(past, old, causes, losses, is_elected=is_elected)
-    ended = None if new is None else new.elected or (began[0], new.since_ns)
-    if ended is not None:
-        began = (min(began[0], ended[1]), min(began[1], ended[1]))
-        ended = (max(ended[0], began[0]), ended[1])
-    return Succession(old, None, LoggedOutage(began, ended, is_proved=is_proved), stop)
+    if losses and (is_elected or not causes):
+        # In a larger cluster, the leader can have lost its quorum before it lost this follower.
+        timers = past.timers(old.leader)
+        low_ns = losses[0][0] - 2 * timers.longest_ns * (blocking > 2)
+        # A majority had no heartbeat for an election timeout, or it would not have voted.
+        high_ns = timers.contact_ended(end_ns)[1] if is_elected else losses[0][1]
+        if all(low_ns < high_ns < span[1] - timers.shortest_ns for span in causes):
+            causes = [(low_ns, max(low_ns, high_ns))]
+    earliest_ns = 0 if old.elected is None else old.elected[0]
+    low_ns, high_ns = (max(at_ns, earliest_ns) for at_ns in min(causes or losses, key=lambda span: span[1]))
+    if new is None:
+        return LoggedOutage((low_ns, high_ns), None, is_proved=len(losses) >= blocking)
+    # If no log shows the election, the members without a log may have held it at once.
+    first_ns, last_ns = new.elected or (low_ns, new.since_ns)
+    began = (min(low_ns, last_ns), min(high_ns, last_ns))
+    is_proved = is_elected or (new.elected is not None and len(losses) >= blocking and _is_contested(old, new))
+    return LoggedOutage(began, (max(first_ns, began[0]), last_ns), is_proved=is_proved)
 
 
-def _is_split(past: Past, old: Reign, new: Reign) -> bool:
+def is_split(past: Past, old: Reign, new: Reign) -> bool:
     """Return whether the new leader forced a cluster of its own, while the old one went on."""
     is_forced = new.own is not None and new.own.run.forced is not None
     return is_forced and new.leader != old.leader and _goes_on(past, old, new.since_ns)
@@ -80,9 +93,10 @@ def _goes_on(past: Past, reign: Reign, at_ns: int = 0) -> bool:
     return any(stay.left is None and stay.until_ns > after_ns for stay in stays)
 
 
-def _is_direct(old: Reign, new: Reign) -> bool:
-    """Return whether no leader can be missing between the two."""
-    return new.term <= old.term + 1
+def _is_won(old: Reign, new: Reign) -> bool:
+    """Return whether a majority of the old cluster gave up its leader, and no other one can lie between the two."""
+    is_forced = new.own is not None and new.own.run.forced is not None
+    return new.elected is not None and new.term <= old.term + 1 and not is_forced and _is_contested(old, new)
 
 
 def _is_contested(old: Reign, new: Reign) -> bool:
@@ -118,37 +132,50 @@ def _contact_ended(past: Past, stay: Stay, left: Entry) -> Span:
     return low_ns - slack_ns, max(low_ns, high_ns) + slack_ns
 
 
-def _causes(past: Past, old: Reign, end_ns: int) -> Iterator[Span]:
-    """Yield when the reign ended by the leader's own account."""
-    own = old.own
-    if own is None or own.left is None or own.left.at_ns > end_ns + DELAY_NS:
+def _own_account(past: Past, old: Reign, end_ns: int) -> Iterator[Span]:
+    """Yield when the reign ended according to the log of the leader."""
+    own, timers = old.own, past.timers(old.leader)
+    if own is None or own.left is None:
         return
+    log, at_ns = past.timelines[old.leader].log, own.left.at_ns
+    for entry in log.between(at_ns - NS, at_ns + NS):
+        if entry.says is Says.LATE_HEARTBEAT and (pause_ns := heartbeat_pause_ns(entry)) > timers.shortest_ns:
+            sent_ns, margin_ns = entry.at_ns - pause_ns, timers.heartbeat_ns + log.slack_ns
+            yield sent_ns - margin_ns, sent_ns + timers.heartbeat_ns + margin_ns
+    if at_ns > end_ns + DELAY_NS:
+        return
+    low_ns, high_ns = _contact_ended(past, own, own.left)
     if own.left.says is Says.STEPPED_DOWN:
-        yield _contact_ended(past, own, own.left)
+        yield low_ns, high_ns
+    elif _is_deposed(own):
+        yield at_ns - DELAY_NS, at_ns
+    elif old.following is not None and old.following.elected is None:
+        yield min(low_ns, max(own.since_ns, log.last_written_ns(at_ns))), at_ns  # it may have been frozen
     else:
-        # A member with a higher term deposes it at once. If that had already won, the followers know more.
-        is_deposed = " MsgAppResp " in own.left.line.msg or " MsgHeartbeatResp " in own.left.line.msg
-        at_ns = own.left.at_ns
-        yield (at_ns - DELAY_NS, at_ns) if is_deposed else (_contact_ended(past, own, own.left)[0], at_ns)
+        yield low_ns, at_ns
 
 
-def _losses(past: Past, stops: Stops, old: Reign, end_ns: int) -> list[Span]:
+def _is_deposed(stay: Stay | None) -> bool:
+    """Return whether a response with a higher term ended the stay, which takes no timeout."""
+    return stay is not None and stay.left is not None and "Resp message" in stay.left.line.msg
+
+
+def _losses(past: Past, stops: Stops, old: Reign, last_ns: int, end_ns: int) -> list[Span]:
     """Return when each voter lost the leader for good, the first one first. The leader counts if it gave up."""
     stays = {stay.member: stay for stay in old.last_stays}
     losses = []
-    own = old.own
-    is_deposed = own is not None and own.left is not None and "Resp " in own.left.line.msg
-    latest_ns = max(stay.since_ns for stay in old.stays) if end_ns == NEVER else end_ns
-    for member in past.config(old.leader, latest_ns).voters:
+    for member in past.config(old.leader, last_ns).voters:
         stay = stays.get(member)
         if stay is not None and stay.left is not None:
             if stay.left.at_ns <= end_ns + DELAY_NS:
                 low_ns, high_ns = _contact_ended(past, stay, stay.left)
                 is_timeout = stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
-                is_sudden = not is_timeout and (is_deposed or member == old.leader or "Resp " in stay.left.line.msg)
+                is_sudden = not is_timeout and (member == old.leader or _is_deposed(old.own) or _is_deposed(stay))
                 losses.append((low_ns, stay.left.at_ns if is_sudden else high_ns))
         elif stop := _last_stop(stops, member, old.since_ns if stay is None else stay.since_ns, end_ns):
-            losses.append(stop.ended)
+            # A leader without a log can have ended shortly before, unnoticed.
+            doubt_ns = 2 * past.timers(member).longest_ns * (old.own is None and member != old.leader)
+            losses.append((stop.ended[0] - doubt_ns, stop.ended[1]))
     return sorted(losses, key=lambda span: span[1])
 
 
@@ -159,20 +186,3 @@ def _last_stop(stops: Stops, member: str, since_ns: int, end_ns: int) -> Stop | 
         return stop
     # Without its log, it may have returned after each stop but the last.
     return stops.during(member, min(end_ns, NEVER - 1) - 8 * DELAY_NS, end_ns)
-
-
-def _began(past: Past, old: Reign, causes: list[Span], losses: list[Span], *, is_elected: bool) -> Span:
-    new, timers = old.following, past.timers(old.leader)
-    if losses and (not causes or is_elected):
-        low_ns, high_ns = losses[0][0], losses[0][1]
-        if is_elected and new is not None:
-            # A majority had no heartbeat for an election timeout, or it would not have voted.
-            high_ns = timers.contact_ended(new.since_ns)[1]
-            # In a larger cluster, the leader can have lost its quorum before it lost this follower.
-            low_ns -= 2 * timers.longest_ns * (past.blocking(old.leader, new.since_ns) > 2)
-        if not causes or (high_ns < min(span[1] for span in causes) - timers.shortest_ns and low_ns < high_ns):
-            causes = [(low_ns, max(low_ns, high_ns))]
-    low_ns, high_ns = min(causes, key=lambda span: span[1])
-    if old.elected is not None:
-        low_ns, high_ns = max(low_ns, old.elected[0]), max(high_ns, old.elected[0])
-    return low_ns, high_ns

@@ -17,6 +17,8 @@ PROBE_NS: Final = 12 * NS
 """Peers are probed every 5 s, and a failure is reported every 5 s. The first report takes up to `FIRST_PROBE_NS`."""
 FIRST_PROBE_NS: Final = 45 * NS
 
+_REPLAY_NS: Final = 2 * NS
+"""Changes of the members so early in a log can be old ones, which a start replays."""
 _LEAVING: Final = frozenset(
     {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.HIGHER_TERM, Says.STEPPED_DOWN, Says.TAKES_OVER, Says.LOST}
 )
@@ -56,6 +58,7 @@ class Run:
     end: Entry | None = None
     forced: Entry | None = None
     is_replaying: bool = False
+    """It never got to the end of its start."""
     config: Config | None = None
     changes: list[tuple[Entry, Config]] = field(default_factory=list)
     edits: list[Entry] = field(default_factory=list)
@@ -145,6 +148,7 @@ def read_timeline(log: MemberLog) -> Timeline:
             written_ns = last_ns if following is None else log.last_written_ns(following[0].at_ns)
             run.last_ns = max(run.last.at_ns, written_ns)
             _read_process(timeline, run, entries)
+            _read_members(run, entries)
             timeline.runs.append(run)
             timeline.stays += _Follower(log.member_id, run).read(entries)
             timeline.breaks += _breaks(run, entries)
@@ -178,35 +182,35 @@ def _processes(entries: list[Entry]) -> list[list[Entry]]:
 
 
 def _read_process(timeline: Timeline, run: Run, entries: Sequence[Entry]) -> None:
-    run.is_replaying = run.is_begin_seen
     for entry in entries:
-        fields = entry.line.fields
         if entry.says is Says.START:
+            fields = entry.line.fields
             run.version = str(fields.get("etcd-version", ""))
-            timeout_ns, heartbeat_ns = (
-                duration_ns(fields.get(key)) for key in ("election-timeout", "heartbeat-interval")
-            )
+            timeout_ns = duration_ns(fields.get("election-timeout"))
+            heartbeat_ns = duration_ns(fields.get("heartbeat-interval"))
             if 0 < heartbeat_ns < timeout_ns:
                 timeline.timers = Timers(timeout_ns, timeout_ns, heartbeat_ns)
         elif entry.says is Says.RAFT_START:
             run.raft_start = entry
         elif entry.says is Says.FORCED:
             run.forced = entry
-        elif entry.says is Says.PUBLISHED:
-            run.is_replaying = False
-            if not run.is_begin_seen:  # the log begins within a start
-                run.config = run.changes[-1][1] if run.changes else None
-                run.changes.clear()
-                run.edits.clear()
-        elif entry.says in {Says.ADDED, Says.PROMOTED, Says.REMOVED} and entry.peer and not run.is_replaying:
+        elif entry.says is Says.CRASH or (entry.says is Says.SHUTDOWN and run.end is None):
+            run.end = entry
+
+
+def _read_members(run: Run, entries: Sequence[Entry]) -> None:
+    published = next((entry for entry in entries if entry.says is Says.PUBLISHED), None)
+    run.is_replaying = run.is_begin_seen and published is None
+    replayed_ns = published.at_ns if published else NEVER if run.is_begin_seen else run.since_ns + _REPLAY_NS
+    for entry in entries:
+        is_replayed = entry.at_ns <= replayed_ns
+        if entry.says in {Says.ADDED, Says.PROMOTED, Says.REMOVED} and entry.peer and not is_replayed:
             run.edits.append(entry)
-        elif entry.says in {Says.SHUTDOWN, Says.CRASH}:
-            run.end = entry if run.end is None or entry.says is Says.CRASH else run.end
         elif entry.says is Says.CONFIG and (config := read_config(entry.line)).voters:
-            if run.is_replaying:
-                run.config = config
-            else:
+            if not is_replayed:
                 run.changes.append((entry, config))
+            elif published is not None:
+                run.config = config
 
 
 def _breaks(run: Run, entries: Sequence[Entry]) -> list[Break]:

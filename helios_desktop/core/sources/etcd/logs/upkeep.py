@@ -1,37 +1,28 @@
 """Faults that are a series of events, or planned work: elections, restarts and changes of the members. Pure."""
 
-from bisect import bisect_right
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from typing import Final
 
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Says
-from helios_desktop.core.sources.etcd.logs.history import LoggedFault
-from helios_desktop.core.sources.etcd.logs.identities import Span, merge_spans
-from helios_desktop.core.sources.etcd.logs.reigns import Past, in_series
-from helios_desktop.core.sources.etcd.logs.successions import Succession
-from helios_desktop.core.sources.etcd.logs.timelines import NEVER
+from msgspec.structs import replace
 
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.logs.entries import Entry, Says
+from helios_desktop.core.sources.etcd.logs.history import LoggedFault
+from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past, in_series
+from helios_desktop.core.sources.etcd.logs.stops import Ending, Stop, Stops
+from helios_desktop.core.sources.etcd.logs.successions import Succession, is_split
+from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run
+
+# The limits are those of the rules with the same names, so that logs and a live recording agree.
+_CRASH_LOOP_NS: Final = 300 * NS
+_CRASH_LOOP_RESTARTS: Final = 3
+_PLANNED_NS: Final = 60 * NS
+_RESTART_PAUSE_NS: Final = 120 * NS
+_CHANGE_PAUSE_NS: Final = 20 * NS
 _FLAPPING_NS: Final = 60 * NS
 _FLAPPING_ELECTIONS: Final = 3
-
-
-class FaultTimes:
-    """When members had any of some faults. The name "" stands for any member."""
-
-    def __init__(self, faults: Iterable[LoggedFault]) -> None:
-        spans: dict[str, list[Span]] = defaultdict(list)
-        for fault in faults:
-            for name in ("", *fault.members):
-                spans[name].append((fault.since_ns, NEVER if fault.until_ns is None else fault.until_ns))
-        self._spans = {name: merge_spans(own, 0) for name, own in spans.items()}
-
-    def overlap(self, name: str, since_ns: int, until_ns: int | None) -> bool:
-        """Return whether the member had one at any point of that time."""
-        spans = self._spans.get(name, [])
-        index = bisect_right(spans, NEVER if until_ns is None else until_ns, key=lambda span: span[0])
-        return index > 0 and spans[index - 1][1] >= since_ns
 
 
 def election_faults(past: Past, successions: list[Succession], losses: list[LoggedFault]) -> Iterator[LoggedFault]:
@@ -40,7 +31,7 @@ def election_faults(past: Past, successions: list[Succession], losses: list[Logg
     elections = []
     for one in successions:
         new, outage = one.old.following, one.outage
-        if new is None or new.elected is None or one.stop is not None:
+        if new is None or new.elected is None or one.stop is not None or (new.own and new.own.run.forced):
             continue
         old_name, new_name = past.name(one.old.leader), past.name(new.leader)
         since_ns = new.since_ns if outage is None else outage.began_ns[1]
@@ -68,6 +59,103 @@ def election_faults(past: Past, successions: list[Succession], losses: list[Logg
         yield LoggedFault(
             "flapping", (), series[0].since_ns, series[-1].until_ns, text, lines, detail=detail, value=len(series)
         )
+
+
+def restart_faults(past: Past, stops: Stops) -> Iterator[LoggedFault]:
+    """Yield the crash loops and the rolling restarts."""
+    for member, own in stops.by_member.items():
+        for series in _bursts([stop.fault(past) for stop in own], _CRASH_LOOP_RESTARTS, _CRASH_LOOP_NS):
+            count = sum(fault.until_ns is not None for fault in series)
+            if count >= _CRASH_LOOP_RESTARTS:
+                yield replace(
+                    series[0],
+                    cause="crash_loop",
+                    until_ns=series[-1].until_ns,
+                    text=f"{past.name(member)} was restarted {count} times. {series[-1].text}",
+                    lines=tuple(fault.lines[0] for fault in (series[-1], *series[:2])),
+                    is_lost=False,
+                    is_probable=all(fault.is_probable for fault in series),
+                    detail=f"{count} restarts",
+                    value=count,
+                )
+    for row in in_series(stops.all, _is_rolling):
+        counts = Counter(past.name(stop.member) for stop in row)
+        if len(counts) > 1 and max(counts.values()) < _CRASH_LOOP_RESTARTS:
+            text = "One member after the other was shut down and started again, which looks like maintenance."
+            lines = tuple(stop.evidence[0].line for stop in row[:5])
+            yield LoggedFault("rolling_restart", tuple(sorted(counts)), row[0].since_ns, row[-1].until_ns, text, lines)
+
+
+def _is_rolling(one: Stop, following: Stop) -> bool:
+    orderly = {Ending.SIGNALLED, Ending.SHUT_DOWN, Ending.CLOSED}
+    are_planned = all(
+        stop.ending in orderly and stop.until_ns - stop.since_ns <= _PLANNED_NS for stop in (one, following)
+    )
+    return are_planned and -NS <= following.since_ns - one.until_ns <= _RESTART_PAUSE_NS
+
+
+def membership_faults(past: Past) -> Iterator[LoggedFault]:
+    """Yield the changes of the member list, and the members that were added but did not start."""
+    runs = [run for timeline in past.timelines.values() for run in timeline.runs]
+    end_ns = max((run.last_ns for run in runs), default=0)
+    edits: dict[tuple[Says, str], Entry] = {}
+    for edit in sorted((edit for run in runs for edit in run.edits), key=lambda edit: edit.at_ns):
+        edits.setdefault((edit.says, edit.peer), edit)
+    done = {}
+    for (says, member), edit in edits.items():
+        started_ns = (past.next_sign_of_life(member, edit.at_ns) or NEVER) if says is Says.ADDED else edit.at_ns
+        done[edit.at_ns] = min(started_ns, edit.at_ns + _PLANNED_NS)
+        if min(started_ns, end_ns) > edit.at_ns + _PLANNED_NS:
+            removal = edits.get((Says.REMOVED, member))
+            until_ns = min(started_ns, NEVER if removal is None else removal.at_ns)
+            if until_ns > edit.at_ns + _PLANNED_NS:
+                text = f"{past.name(member)} was added, but has connected to no member."
+                until = None if until_ns == NEVER else until_ns
+                yield LoggedFault(
+                    "not_started", (past.name(member),), edit.at_ns + _PLANNED_NS, until, text, (edit.line,)
+                )
+    for series in in_series(edits.values(), lambda one, other: other.at_ns - done[one.at_ns] <= _CHANGE_PAUSE_NS):
+        phrases: dict[str, list[str]] = {}
+        for edit in series:
+            is_learner = edit.says is Says.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners
+            phrases.setdefault(edit.says.name.lower() + " as a learner" * is_learner, []).append(past.name(edit.peer))
+        detail = ", ".join(f"{members_text(names)} {verb}" for verb, names in phrases.items())
+        until_ns, lines = max(done[edit.at_ns] for edit in series), tuple(edit.line for edit in series[:5])
+        until = until_ns if until_ns <= end_ns else None
+        yield LoggedFault(
+            "membership_change", (), series[0].at_ns, until, "The member list was changed.", lines, detail=detail
+        )
+
+
+def data_faults(past: Past) -> Iterator[LoggedFault]:
+    """Yield the members that came back with an earlier term, forced clusters, and split brains."""
+    for member, run, before in past.setbacks:
+        start, name = run.raft_start or run.first, past.name(member)
+        text = (
+            f"{name} started in term {start.term}, but had been in term {before.term}. Its data was replaced or lost."
+        )
+        yield LoggedFault("data_lost", (name,), start.at_ns, _joined_ns(run), text, (start.line, before.last.line))
+    for member, timeline in past.timelines.items():
+        for run in timeline.runs:
+            dropped = sorted(map(past.name, past.config(member, run.since_ns - 1).members - {member}))
+            if run.forced is not None and dropped:
+                text = f"{past.name(member)} forced a new cluster. Writes that only the dropped members had are lost."
+                since_ns = run.forced.at_ns
+                yield LoggedFault("forced_cluster", tuple(dropped), since_ns, _joined_ns(run), text, (run.forced.line,))
+    for old in past.reigns:
+        new = old.following
+        if new is not None and new.own is not None and is_split(past, old, new):
+            names = tuple(sorted(map(past.name, (old.leader, new.leader))))
+            text = (
+                f"{past.name(new.leader)} leads a forced cluster, while {past.name(old.leader)} still leads the others."
+            )
+            until_ns = None if new.own.run is past.timelines[new.leader].runs[-1] else new.own.until_ns
+            lines = (new.own.first.line, old.stays[0].first.line)
+            yield LoggedFault("split_brain", names, new.since_ns, until_ns, text, lines)
+
+
+def _joined_ns(run: Run) -> int | None:
+    return next((at_ns for at_ns, _entry, _term, leader in run.states if leader), None)
 
 
 def _bursts(faults: Sequence[LoggedFault], count: int, window_ns: int) -> Iterator[Sequence[LoggedFault]]:
