@@ -72,6 +72,7 @@ def _rank_rejection(fields: Fields) -> tuple[object, float]:
 
 
 _EVENTS: Final = """
+starting an etcd server
 starting etcd server
 starting local member
 restarting local member
@@ -136,9 +137,7 @@ same compact revision then hashes must match
 80% of file descriptors are used
 """
 
-START: Final = Kind()
 MESSAGES: Final[Mapping[str, Kind]] = {
-    "starting an etcd server": START,
     **{message: Kind() for message in _EVENTS.strip().splitlines()},
     "request stats": Kind(_rank_request),
     "apply request took too long": _flood("prefix", worst="took"),

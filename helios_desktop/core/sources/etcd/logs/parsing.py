@@ -21,7 +21,7 @@ from helios_desktop.core.sources.etcd.logs.envelopes import (
     stamp_s,
 )
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
-from helios_desktop.core.sources.etcd.logs.messages import ROLE, START, Fields, Kind, kind_of, known_kind
+from helios_desktop.core.sources.etcd.logs.messages import Fields, Kind, kind_of, known_kind
 from helios_desktop.core.sources.etcd.logs.redaction import kept_fields, scrubbed
 from helios_desktop.core.sources.etcd.logs.text_formats import console_fields, old_fields, translated
 from helios_desktop.core.sources.etcd.logs.thinning import fair_share, joined_ranges, thinned
@@ -36,6 +36,8 @@ _MAX_PREFIX: Final = 200
 _FIRST_S, _LAST_S = 1_356_998_400, 4_102_444_800  # the years 2013 and 2100
 _ZONE_STEP_S: Final = 900
 _NO_ZONE: Final = "It is in etcd's old text format, which has no time zone, so its times are read as UTC."
+_NO_YEAR: Final = "Some of its lines have no year. Export it with journalctl -o short-iso-precise."
+_ALL_DAMAGED: Final = "Its lines are cut off or have another format. With journalctl, use --no-pager and --all."
 _WHOLE_SECONDS: Final = "Its elections have only whole seconds, so they can have been up to a second later."
 
 _decode: Final = msgspec.json.Decoder(dict[str, Any]).decode
@@ -129,7 +131,10 @@ class _Parser:
         self._end_floods()
         writers = [(host, writer) for (host, _), writer in self._writers.items() if writer.is_etcd]
         if not writers:
-            return [LogFile(self._name, "", (), (), 0, 0)]
+            remarks = {remark for writer in self._writers.values() for remark in writer.remarks}
+            if any(writer.unreadable and not writer.total for writer in self._writers.values()):
+                remarks = remarks or {_ALL_DAMAGED}
+            return [LogFile(self._name, "", (), (), 0, 0, " ".join(sorted(remarks)))]
         unreadable = len(self._unwrapper.split)
         if self._plain.total <= 1 and writers[-1][1] is not self._plain:
             # These lines have lost their envelope, as the first one does if a file is cut.
@@ -184,8 +189,8 @@ class _Parser:
         if kind is None:
             pass
         elif kind.rank is None or length > _MAX_FLOOD_LINE:
-            if kind is ROLE or kind is START:
-                self._end_floods()
+            if kind.rank is None:
+                self._end_floods()  # so that lines stay before or after an event
             self._keep(writer, self._number, at_s, fields)
         else:
             same, badness = kind.rank(fields)
@@ -268,6 +273,11 @@ class _Parser:
                 writer = self._writer(host, program)
                 if at_s := _time_s(writer, stamp):
                     self._add(writer, stamp, at_s, fields | {"level": "info"}, len(text))
+                else:
+                    writer.unreadable += 1
+                    writer.remarks.add(_NO_YEAR)
+            elif text.startswith('{"') and all(f'"{name}":' in text for name in ("level", "ts", "caller", "msg")):
+                self._read_json(self._writer(host, program), stamp, text)  # a collector has sorted its fields
             elif self._number == 1 and text.endswith("}") and '":' in text and not text.startswith("{"):
                 self._plain.unreadable += 1
             else:

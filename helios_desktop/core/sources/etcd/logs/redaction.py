@@ -8,6 +8,9 @@ from helios_desktop.core.sources.etcd.logs.messages import FIELDS, Fields
 
 MAX_TEXT: Final = 600
 _MAX_ITEMS: Final = 16
+_MAX_PER_LINE: Final = 2500
+"""The characters of all fields, each of which counts as at least `_FIELD_SIZE`."""
+_FIELD_SIZE: Final = 50
 _HIDDEN: Final = "…"
 
 # Kubernetes' second segment is the type of the resource. Elsewhere it can be a user or a token.
@@ -57,7 +60,7 @@ def scrubbed(text: str) -> str:
         return text
     if len(text) > MAX_TEXT:
         # A word that is cut could no longer be recognised as a secret.
-        text = text[:MAX_TEXT].rpartition(" ")[0] + _HIDDEN
+        text = text[: max(text.rfind(" ", 0, MAX_TEXT), text.rfind(",", 0, MAX_TEXT), 0)] + _HIDDEN
     return _scrubbed(text)
 
 
@@ -76,17 +79,21 @@ def safe_text(text: str) -> str:
 def kept_fields(fields: Fields) -> dict[str, str | int | float]:
     """Return what may be kept of the fields of a line."""
     kept: dict[str, str | int | float] = {}
+    room = _MAX_PER_LINE
     for name, value in fields.items():
-        if name not in FIELDS:
+        if name not in FIELDS or room <= 0:
             continue
         if isinstance(value, str):
-            kept[name] = scrubbed(value)
+            kept[name] = text = scrubbed(value)
         elif isinstance(value, bool):
-            kept[name] = str(value).lower()
-        elif isinstance(value, int | float) and abs(value) < 2**63:
-            kept[name] = value
+            kept[name] = text = str(value).lower()
+        elif isinstance(value, (int, float)) and abs(value) < 2**63:
+            kept[name], text = value, ""
         elif isinstance(value, list):
-            kept[name] = ",".join(scrubbed(str(item)) for item in value[:_MAX_ITEMS])[:MAX_TEXT]
+            kept[name] = text = ",".join(scrubbed(str(item)) for item in value[:_MAX_ITEMS])[:MAX_TEXT]
+        else:
+            continue
+        room -= max(len(text), _FIELD_SIZE)
     request = fields.get("request") or fields.get("request content")
     if isinstance(request, str):
         if operation := _OPERATION.match(request):

@@ -97,9 +97,9 @@ def test_folder_is_read_once_without_pipes_devices_and_loops(tmp_path: Path) -> 
     log = saved(tmp_path / "pods/etcd/0.log", LOG)
     saved(tmp_path / "db", random.Random(1).randbytes(5000) + LOG)
     os.mkfifo(tmp_path / "pipe")
-    for name, target in {"z/link": log, "z/loop": tmp_path, "z/zero": "/dev/zero", "z/broken": "nowhere"}.items():
-        (tmp_path / "z").mkdir(exist_ok=True)
-        (tmp_path / name).symlink_to(target)
+    (tmp_path / "z").mkdir()
+    for target in (log, tmp_path, Path("/dev/zero"), Path("missing")):
+        (tmp_path / "z" / f"to-{target.name}").symlink_to(target)
     assert [(Path(file.name).name, file.total) for file in read(tmp_path, log)] == [("db", 0), ("0.log", COUNT)]
 
 
@@ -135,11 +135,13 @@ def test_progress_rises_to_the_total_and_can_cancel(tmp_path: Path) -> None:
         (b"", "It is empty."),
         (b"hello\n", "journalctl -u etcd"),
         (b"x" * 2_000_000, "journalctl -u etcd"),
+        (LOG[:60] + b">\n", "--no-pager"),
+        (b"Jan 01 00:00:00 cp1 etcd[1]: name = n1\n", "short-iso-precise"),
         (b"LPKSHHRH\0\0", "journalctl --file"),
         (zipped(LOG)[:-30], "zip file that is damaged"),
         (gzip.compress(tar(LOG, "x" * 3_000_000)), "cut off or damaged"),
     ],
-    ids=["empty", "text", "endless line", "journal", "zip", "huge header"],
+    ids=["empty", "text", "endless line", "pager", "no year", "journal", "zip", "huge header"],
 )
 def test_file_that_is_no_log_has_a_reason(data: bytes, reason: str, tmp_path: Path) -> None:
     with pytest.raises(LogError, match=f"is not an etcd log.*{reason}"):

@@ -37,6 +37,7 @@ ENVELOPES = {
         "cp1",
         [f'Jan 01 00:00:01 cp1 k0s[8]: time="2026-01-01 00:00:01" level=info msg={json.dumps(LINE)} component=etcd'],
     ),
+    "sorted": ("", [json.dumps(json.loads(LINE), sort_keys=True)]),
     "time zone": ("", [LINE.replace("00:00:01.500000Z", "01:00:01.500+0100")]),
     "console": ("", [f"2026-01-01T00:00:01.500000Z\tinfo\traft\tetcdserver/zap_raft.go:77\t{LEADER}"]),
     "3.4 in a pod": ("", [f"{STAMP} stderr F raft2026/01/01 03:00:01 INFO: {LEADER}"]),

@@ -26,6 +26,11 @@ def test_worst_line_of_a_second_stands_for_all() -> None:
     assert (second.count, second.span_ns) == (1, None)
 
 
+def test_lines_are_not_merged_across_an_event() -> None:
+    file = parsed(request(0.1), written("peer became active", 0.2), request(0.3))
+    assert [line.number for line in file.lines] == [1, 2, 3]
+
+
 def test_large_responses_are_kept_per_client() -> None:
     file = parsed(
         request(0, "9s"), request(0.1, size=5 << 20), request(0.2, size=7 << 20), request(0.3, size=2 << 20, client="b")
