@@ -13,6 +13,7 @@ _OLD: Final = re.compile(
     r"(?:raft(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d) (?:([A-Z])[A-Z]+: )?"
     r"|(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{6}) ([A-Z]) \| ([\w/.]+): )"
 )
+_PEER_FAILURE: Final = re.compile(r"failed to (?:dial|read|write|heartbeat|post) ([0-9a-f]{1,16}) on ")
 _LEVELS: Final = {"C": "fatal", "F": "fatal", "E": "error", "W": "warn", "D": "debug"}
 
 # A name in angle brackets is a field.
@@ -45,7 +46,8 @@ _OLD_MESSAGES: Final = {
         "leadership transfer finished"
     ),
     "peer <peer-id> became active": "peer became active",
-    "peer <peer-id> became inactive<>": "peer became inactive (message send to peer failed)",
+    "failed to reach the peerURL(<address>) of member <remote-member-id> <error>": "failed to reach the peer URL",
+    "failed to find member <remote-peer-id-from> in cluster <cluster-id>": "failed to find remote peer in cluster",
     "lost the TCP streaming connection with peer <remote-peer-id> (<stream-reader-type> reader)": (
         "lost TCP streaming connection with remote peer"
     ),
@@ -112,6 +114,9 @@ def old_fields(text: str) -> dict[str, Any] | None:
 
 def translated(message: str) -> dict[str, Any] | None:
     """Return today's `msg` and fields for a message of the text format, or None if it does not matter."""
+    if found := _PEER_FAILURE.match(message):
+        # "peer became inactive" follows on a line of its own, without this reason.
+        return {"msg": "peer became inactive (message send to peer failed)", "peer-id": found[1], "error": message}
     for pattern, names, today in _TRANSLATIONS:
         if found := pattern.fullmatch(message):
             values = (value.replace('\\"', '"') for value in found.groups())

@@ -131,6 +131,16 @@ def test_text_format_of_3_4_has_todays_messages() -> None:
     assert "whole seconds" in file.remark
 
 
+def test_text_format_of_3_4_has_the_reason_why_a_peer_became_inactive() -> None:
+    reason = "failed to read ab on stream Message (unexpected EOF)"
+    (line,) = parsed(
+        f"2026-01-01 00:00:00.100000 E | rafthttp: {reason}",
+        "2026-01-01 00:00:00.100010 I | rafthttp: peer ab became inactive (message send to peer failed)",
+    ).lines
+    assert line.msg.startswith("peer became inactive")
+    assert line.fields == {"peer-id": "ab", "error": reason}
+
+
 def test_term_that_may_be_cut_off_is_not_read() -> None:
     line = f"raft2026/01/01 00:00:00 INFO: {LEADER}"
     (file,) = parse_log("cut", [f"{line}\n{line[:-1]}".encode()])
