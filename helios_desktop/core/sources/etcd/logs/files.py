@@ -280,10 +280,9 @@ class _Reading:
         self._kept += sum(len(file.lines) for file in files)
         self._ranges += sum(len(file.seconds) for file in files)
         if self._kept >= MAX_KEPT:
-            share = fair_share((len(file.lines) for file in self.files), MAX_KEPT // 2)
+            results = thinned([file.lines for file in self.files], MAX_KEPT // 2)
             self.files = [
-                replace(file, lines=tuple(thinned(file.lines, share)[0])) if len(file.lines) > share else file
-                for file in self.files
+                replace(file, lines=tuple(lines)) for file, (lines, _) in zip(self.files, results, strict=True)
             ]
             self._kept = MAX_KEPT // 2
         if self._ranges >= MAX_RANGES * 4:

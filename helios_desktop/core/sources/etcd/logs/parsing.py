@@ -24,7 +24,7 @@ from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.messages import Fields, Kind, kind_of, known_kind
 from helios_desktop.core.sources.etcd.logs.redaction import kept_fields, scrubbed
 from helios_desktop.core.sources.etcd.logs.text_formats import console_fields, old_fields, translated
-from helios_desktop.core.sources.etcd.logs.thinning import fair_share, joined_ranges, thinned
+from helios_desktop.core.sources.etcd.logs.thinning import joined_ranges, thinned
 
 MAX_LINES: Final = 40_000
 """Per file. When it has that many lines, they are merged into half as many."""
@@ -251,9 +251,9 @@ class _Parser:
         self._kept += 1
         if self._kept >= MAX_LINES:
             writers = self._writers.values()
-            share = fair_share((len(one.lines) for one in writers), MAX_LINES // 2)
-            for one in writers:
-                one.lines, windows = thinned(one.lines, share)
+            results = thinned([one.lines for one in writers], MAX_LINES // 2)
+            for one, (lines, windows) in zip(writers, results, strict=True):
+                one.lines = lines
                 one.windows |= windows
             self._kept = min(sum(len(one.lines) for one in writers), MAX_LINES * 3 // 4)
 

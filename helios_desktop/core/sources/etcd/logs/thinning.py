@@ -28,8 +28,32 @@ def fair_share(sizes: Iterable[int], limit: int) -> int:
     return ordered[-1] if ordered else 1
 
 
-def thinned(lines: Sequence[LogLine], limit: int) -> tuple[list[LogLine], dict[Kind, int]]:
-    """Return about `limit` lines at most, in order, and for each kind that was merged the seconds per line."""
+def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[LogLine], dict[Kind, int]]]:
+    """Merge lines until all logs together have about `limit`.
+
+    Returns for each log its lines in order, and for each kind that was merged the seconds per line.
+    """
+    by_kind = [_by_kind(lines) for lines in logs]
+    events = [len(ranked) for kinds in by_kind for kind, ranked in kinds.items() if not kind.rank]
+    floods = [len(ranked) for kinds in by_kind for kind, ranked in kinds.items() if kind.rank]
+    flood_share = fair_share(floods, max(limit - sum(events), limit // 4))
+    event_share = fair_share(events, limit - limit // 4)
+    results = []
+    for kinds in by_kind:
+        kept: list[LogLine] = []
+        windows: dict[Kind, int] = {}
+        for kind, ranked in kinds.items():
+            share = flood_share if kind.rank else event_share
+            if len(ranked) <= share:
+                kept += (line for _, _, line in ranked)
+            else:
+                windows[kind], groups = _grouped(ranked, share)
+                kept += map(_merged, groups)
+        results.append((sorted(kept, key=_number), windows))
+    return results
+
+
+def _by_kind(lines: Sequence[LogLine]) -> dict[Kind, list[_Ranked]]:
     kinds: dict[Kind, list[_Ranked]] = defaultdict(list)
     roles = 0
     for line in sorted(lines, key=_number):
@@ -41,20 +65,7 @@ def thinned(lines: Sequence[LogLine], limit: int) -> tuple[list[LogLine], dict[K
         else:
             same, badness = kind.rank({**line.fields, "msg": line.msg}) if kind.rank else (_subject(line), 0)
             kinds[kind].append((same, badness, line))
-    events = [len(ranked) for kind, ranked in kinds.items() if not kind.rank]
-    for_floods = max(limit - sum(events), limit // 4)
-    flood_share = fair_share((len(ranked) for kind, ranked in kinds.items() if kind.rank), for_floods)
-    event_share = fair_share(events, limit - limit // 4)
-    kept: list[LogLine] = []
-    windows: dict[Kind, int] = {}
-    for kind, ranked in kinds.items():
-        share = flood_share if kind.rank else event_share
-        if len(ranked) <= share:
-            kept += (line for _, _, line in ranked)
-        else:
-            windows[kind], groups = _grouped(ranked, share)
-            kept += map(_merged, groups)
-    return sorted(kept, key=_number), windows
+    return kinds
 
 
 def _subject(line: LogLine) -> object:

@@ -160,8 +160,13 @@ def test_bomb_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Non
         read(saved(tmp_path / "bomb", gzip.compress(gzip.compress(bytes(5_000_000)))))
 
 
-def test_lines_of_many_files_are_bounded_together(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_floods_of_all_files_are_merged_before_the_events_of_one(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(files, "MAX_KEPT", 1000)
-    kept = [line for file in read(*(saved(tmp_path / f"{n}", LOG) for n in range(10))) for line in file.lines]
+    flood = LOG.replace(LEADER.encode(), b"slow fdatasync")
+    events, *floods = read(*(saved(tmp_path / f"{index}", flood if index else LOG) for index in range(10)))
+    kept = [line for file in floods for line in file.lines]
+    assert len(events.lines) == COUNT
     assert len(kept) < 1000
-    assert sum(line.count for line in kept) == 10 * COUNT
+    assert sum(line.count for line in kept) == 9 * COUNT
