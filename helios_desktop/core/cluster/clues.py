@@ -31,6 +31,9 @@ def with_clues(incident: Incident, findings: Sequence[Finding], facts: Facts) ->
     if incident.until_ns is not None:
         found += _kept_running(incident, facts)
     writes = facts.writes.writes if incident.until_ns is None and incident.back_ns is None else None
+    if incident.is_logged:  # its ticks are not seconds
+        saw_outage = incident.saw_outage or writes is Writes.STOPPED
+        return replace(incident, clues=_merged(incident, found, facts.now_ns), saw_outage=saw_outage)
     is_slow = writes is Writes.SLOW or any(finding.cause == "slow_writes" for finding in findings)
     return replace(
         incident,

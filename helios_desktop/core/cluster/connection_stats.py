@@ -53,7 +53,7 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         epoch=observation.epoch,
     )
     is_status = status is not None and status.observation is observation
-    if observation.kind in {Kind.FRAME, Kind.REST}:
+    if observation.kind in {Kind.FRAME, Kind.REST, Kind.LOG}:
         after = _count(after, reading, observation, is_status=is_status)
     if is_status:
         is_late = now_ns - (before.last_status_ns or 0) > after.valid_ns
@@ -65,6 +65,8 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
             is_silent=False,
             raft_disabled=None,
         )
+    elif status is None and before.report.status is not None and after.capabilities.has_hindsight:
+        after = replace(after, last_status_ns=now_ns, is_stale=True)  # its log ends here
     if reading.is_resumed:
         after = replace(after, is_catching_up=True)
     if reading.rtt_ns is not None:

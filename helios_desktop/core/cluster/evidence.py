@@ -39,7 +39,7 @@ class Evidence:
     quorum:       how many of them are a majority
     is_partial:   there may be more members than are known
     cut_off_ns:   a peer that is silent, but still reports to the monitor, counts as slow until this time has passed
-    conditions:   what the sources have themselves proved about present members or the cluster, by cause
+    conditions:   what the sources have themselves proved about the cluster or its members, by cause
     """
 
     def __init__(self, state: ClusterState) -> None:
@@ -66,7 +66,7 @@ class Evidence:
         self.conditions: dict[str, list[ProvedCondition]] = {}
         for observer in state.observers.values():
             for condition in observer.report.conditions:
-                if all(node in state.members for node in condition.nodes):
+                if observer.capabilities.has_hindsight or all(node in state.members for node in condition.nodes):
                     self.conditions.setdefault(condition.cause, []).append(condition)
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
 

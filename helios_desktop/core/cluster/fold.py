@@ -106,7 +106,12 @@ def fold(state: ClusterState, observation: Observation) -> Step:
     stepped, found = _update_view(stepped, before, after, pushed if type(pushed) is PeerChange else None, observation)
     if stepped.members is not state.members:
         stepped = _end_gaps(stepped, frozenset(state.members.keys() - stepped.members.keys()))
-    return _remember(stepped, events + found, after.name, missing)
+    return _remember(stepped, _timed(stepped, events + found), after.name, missing)
+
+
+def _timed(state: ClusterState, events: list[Event]) -> list[Event]:
+    """With hindsight, an event happened when it is observed, and not at some time since the last report."""
+    return [replace(event, after_ns=event.at_ns) for event in events] if events and state.has_hindsight else events
 
 
 def _forget_oldest_closed(state: ClusterState) -> ClusterState:
@@ -189,7 +194,8 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, now_ns: int)
 def _connection_events(
     state: ClusterState, before: ObserverState, change: ConnectionChange, observation: Observation
 ) -> list[Event]:
-    if (change.phase, change.cause, change.attempt) == (before.phase, before.cause, before.attempt):
+    is_same = (change.phase, change.cause, change.attempt) == (before.phase, before.cause, before.attempt)
+    if is_same or before.capabilities.has_hindsight:
         return []
     event_type = "connection"
     if change.phase is Phase.REJECTED or (change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE):
@@ -292,7 +298,7 @@ def _fold_tick(state: ClusterState, observation: Observation) -> Step:
     if changed:
         stepped = replace(stepped, observers={**state.observers, **changed})
     stepped, found = view.update_view(stepped, observation)
-    return stepped, (*events, *found)
+    return stepped, (*events, *_timed(stepped, found))
 
 
 def _reset_simulation(state: ClusterState) -> ClusterState:

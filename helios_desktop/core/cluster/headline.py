@@ -30,7 +30,8 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
     """Return the level, the headline and the detail. `findings` are sorted, most important first."""
     problems = [one for one in findings if one.level is not Health.HEALTHY]
     if not problems:
-        return _without_problem(facts, tolerance)
+        is_past = facts.evidence.capabilities.has_hindsight
+        return _without_logged_problem(facts) if is_past else _without_problem(facts, tolerance)
     first, *others = problems
     causes = [f"{one.headline}." for one in others if RULES[one.cause].scope is not Scope.EFFECT][:_MAX_CAUSES]
     if first.level is Health.CRITICAL:
@@ -106,6 +107,19 @@ def _may_go_on(incident: Incident, facts: Facts) -> bool:
     if rule is None or incident.back_ns is not None or incident.severity <= Severity.NOTICE:
         return False
     return not all(rule.can_see(facts, node) for node in incident.nodes if node in facts.members)
+
+
+def _without_logged_problem(facts: Facts) -> tuple[Health, str, str]:
+    """Logs never prove that the cluster is healthy, because they do not show writes that work."""
+    evidence, leader = facts.evidence, facts.leadership.leader
+    if not evidence.valid:
+        return Health.UNKNOWN, "Unknown", "The logs do not show the state of any member at this time."
+    if leader is None:
+        text = "An election is in progress." if facts.leadership.exists is False else "The logs show no leader."
+        return Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}"
+    missing = [node for node in facts.members if node not in evidence.valid]
+    unknown = [f"There is no log of {members_text(missing)} for this time."] if missing else []
+    return Health.UNKNOWN, "No problem in the logs", " ".join([f"{leader} is leader.", *unknown, facts.writes.text])
 
 
 def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, str]:

@@ -154,7 +154,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
 
 
 def _capitalized(text: str, incident: Incident) -> str:
-    return as_sentence(text, incident.node).removesuffix(".")
+    return as_sentence(incident.worded(text), incident.node).removesuffix(".")
 
 
 def _words(incident: Incident) -> dict[str, str]:
@@ -183,7 +183,9 @@ def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
 def _is_hindsight(incident: Incident) -> bool:
     """Return whether it was noticed only when it was over, like a quick restart. It began at some time in its span."""
     kinds = {one.kind for one in incident.clues if one.cause in (incident.cause, LOST_CLUE)}
-    return kinds == {f"{incident.cause}:note"} and bool(incident.nodes) and not incident.is_planned
+    return (
+        kinds == {f"{incident.cause}:note"} and bool(incident.nodes) and not (incident.is_planned or incident.is_logged)
+    )
 
 
 def _period(incident: Incident, over_ns: int | None, zone: Zone) -> str:
@@ -249,10 +251,12 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
     elif incident.saw_outage:
         return Statement("Stopped at times.", "That outage belongs to another incident.")
     if parts:
-        what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
-        return Statement(what, "" if outage is None else _outage_note(outage, incident.outages, is_lasting=is_lasting))
+        what = as_sentence(incident.worded(", then ".join(text for _at_ns, text in sorted(parts))))
+        return Statement(what, "" if outage is None else _outage_note(outage, incident, is_lasting=is_lasting))
     if incident.cause == "stopped" and not incident.is_probable and votes is not None and not votes.left:
         return Statement("Stopped while no member ran.")
+    if incident.is_logged:
+        return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
     if not incident.wrote:
         return Statement("Unknown.", f"No write {'has been' if is_lasting else 'was'} seen in this time." * is_complete)
     return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
@@ -267,13 +271,15 @@ def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: 
     return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
 
 
-def _outage_note(outage: Outage, count: int, *, is_lasting: bool) -> str:
+def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str:
     if not outage.is_proved:
         return "Whether the others could write is unknown."
     if outage.ended_ns is None:
         return "They have not recovered yet." if is_lasting else ""
-    if count > 1:
-        return f"That was the longest of {count} interruptions."
+    if incident.outages > 1:
+        return f"That was the longest of {incident.outages} interruptions."
+    if incident.is_logged:
+        return "The cluster had no leader." * outage.is_leaderless
     if outage.is_refused:
         return "The graph counts refused writes as commits."
     if outage.is_unapplied and not outage.is_leaderless:
@@ -306,7 +312,7 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
         marks += [TimelineMark(since_ns, "The first member was lost"), mark(later_ns, rule.begins)]
     elif rule.begins:
         # The time of a loss is that of the last sign of life, unless a gateway has reported the loss, which is later.
-        is_direct = any(one.capabilities.is_own_process for one in state.observers.values())
+        is_direct = not incident.is_logged and any(one.capabilities.is_own_process for one in state.observers.values())
         is_loss = rule.begins.startswith("{nodes}")
         marks.append(
             mark(since_ns, rule.begins)._replace(more=f"{'after' if is_direct else 'around'} this time" * is_loss)
@@ -317,7 +323,7 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
         last.append(mark(over_ns, rule.ends if is_plain else _LAST_MARKS.get(incident.ending, rule.ends)))
     marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()
     if outage is not None and outage.shortest_ns:
-        where = "" if outage.is_proved else "on the members that responded"
+        where = "" if outage.is_proved else incident.worded("on the members that responded")
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):
             if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > NOTICEABLE_S * NS for one in marks + last):
@@ -355,7 +361,7 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
         alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
     lines = []
     for first, *others in alike.values():
-        what, stop, more = in_past_tense(first.text, (*incident.nodes, *state.members)).partition(". ")
+        what, stop, more = in_past_tense(incident.worded(first.text), (*incident.nodes, *state.members)).partition(". ")
         if names := sorted({one.node for one in others} - {first.node, ""}):
             more = f"{more} The same goes for {members_text(names)}.".lstrip()
         lines.append(EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message))
@@ -365,6 +371,8 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
 def _source(message: Observation | None, state: ClusterState) -> str:
     if message is None:
         return ""
+    if message.kind is Kind.LOG:
+        return message.source
     observer = state.observers.get(message.observer)
     what = message.source.rpartition(" ")[2] or ("connection" if message.kind is Kind.CONNECTION else "message")
     return f"{what} of {(observer and observer.node) or message.observer}"

@@ -15,6 +15,12 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
 from helios_desktop.core.cluster.hindsight import is_stop_refuted
 from helios_desktop.core.cluster.inferred_events import inferred
+from helios_desktop.core.cluster.proved_incidents import (
+    TOGETHER_NS,
+    find_proved_incident,
+    with_proved_end,
+    with_proved_outage,
+)
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES, root_cause
 from helios_desktop.core.cluster.state import ClusterState
@@ -24,8 +30,6 @@ from helios_desktop.core.model.incident import NOTICEABLE_S, Ending, Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 
-TOGETHER_NS: Final = 10 * NS
-"""What begins this close together is one event."""
 CONTINUES_NS: Final = 120 * NS
 """An incident that comes back within this time continues."""
 _EFFECT_NS: Final = 30 * NS
@@ -143,6 +147,8 @@ class _Grouping:
 
     def _find(self, finding: Finding, node: str) -> Incident | None:
         candidates, scope = self._candidates(), _scope(finding.cause)
+        if self._facts.evidence.capabilities.has_hindsight:
+            return find_proved_incident(finding, [self._with_found(one) for one in candidates], self._facts)
         if scope is Scope.CONDITION:
             unexplained = (one for one in self.incidents if _scope(one.cause) is Scope.EFFECT)
             same = next((one for one in candidates if one.cause == finding.cause), None)
@@ -152,6 +158,11 @@ class _Grouping:
         fitting = [one for one in candidates if self._fits(one, finding)]
         own = (one for one in fitting if node in one.nodes and _scope(one.cause) is Scope.CAUSE)
         return next(own, None) or next((one for one in fitting if self._is_same_event(one, finding)), None)
+
+    def _with_found(self, incident: Incident) -> Incident:
+        """Return the incident with the members of its findings, which one that has just begun does not have yet."""
+        nodes = {node for finding in self.findings.get(incident.key, ()) for node in finding.nodes}
+        return replace(incident, nodes=tuple(sorted({*incident.nodes, *nodes})))
 
     def _fits(self, incident: Incident, finding: Finding) -> bool:
         """Return False if another member has already given the incident another cause."""
@@ -245,11 +256,14 @@ class _Grouping:
             phrases=finding.phrases,
             severity=Severity.NOTICE,
             is_begin_seen=_is_begin_seen(finding, since_ns, state),
+            is_logged=state.has_hindsight,
         )
 
 
 def _is_begin_seen(finding: Finding, since_ns: int, state: ClusterState) -> bool:
     """Return whether it began at `since_ns`: the monitor watched before that, and would have found it earlier."""
+    if state.has_hindsight:
+        return finding.since_ns is not None
     first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=since_ns)
     watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
     if finding.since_ns is None:
@@ -269,6 +283,8 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     if findings:
         incident = _with_cause(incident, findings, facts)
     incident = _with_effects(incident, findings, state)
+    if incident.is_logged and incident.cause in RULES:
+        return with_proved_end(with_proved_outage(incident, findings, facts), findings, facts)
     is_condition = _scope(incident.cause) is Scope.CONDITION
     if _is_lasting(incident, findings, facts):
         times = incident.times + (incident.back_ns is not None and state.now_ns - incident.back_ns > NS)
@@ -411,6 +427,10 @@ def _with_effects(incident: Incident, findings: Sequence[Finding], state: Cluste
     is_related = has_effect or incident.was_leader
     if is_related and led and health.leader not in (None, led[-1].leader) and _scope(incident.cause) is Scope.CAUSE:
         incident = replace(incident, new_leader=None if incident.is_planned else incident.new_leader or health.leader)
+    return incident if incident.is_logged else _with_outage(incident, state, has_effect=has_effect)
+
+
+def _with_outage(incident: Incident, state: ClusterState, *, has_effect: bool) -> Incident:
     outage = incident.outage
     if has_effect or (outage is not None and outage.ended_ns is None):
         own = [one for one in state.outages[-100:] if (one.ended_ns or state.now_ns) >= incident.since_ns]

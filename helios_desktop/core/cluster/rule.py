@@ -12,12 +12,13 @@ from typing import Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.clues import LOST_CLUE
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
 from helios_desktop.core.cluster.round_trips import find_intervals
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import MemberReport
+from helios_desktop.core.model.report import MemberReport, ProvedCondition
 from helios_desktop.core.model.sentences import as_sentence, members_text
 
 ON_HOST: Final = "ssh {host} "
@@ -146,7 +147,8 @@ class Rule:
         explained: the members for which a better cause was found
         """
         merged: dict[tuple[object, ...], Finding] = {}
-        for found in map(self._with_clues, (*self._find_proved(facts), *self.condition(facts))):
+        inferred = () if facts.evidence.capabilities.has_hindsight else self.condition(facts)
+        for found in map(self._with_clues, (*self._find_proved(facts), *inferred)):
             is_cause = self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes
             if is_cause and explained >= set(found.nodes):
                 continue
@@ -174,7 +176,21 @@ class Rule:
                 is_probable=one.is_probable,
                 detail=one.detail,
                 value=one.value,
+                clues=self._logged_clues(one) if facts.evidence.capabilities.has_hindsight else (),
             )
+
+    def _logged_clues(self, proved: ProvedCondition) -> tuple[Clue, ...]:
+        """Return a clue for the two best lines that show it, and a mark for each member that is lost."""
+        node, value = proved.nodes[0] if len(proved.nodes) == 1 else "", proved.value or 0
+        first = Clue(
+            kind=self.name, node=node, text=proved.text, message=next(iter(proved.evidence), None), value=value
+        )
+        text = "Another line shows it, too."
+        clues = [
+            first,
+            *(replace(first, kind=f"{self.name}:2", text=text, message=one) for one in proved.evidence[1:2]),
+        ]
+        return (*clues, *(Clue(kind=LOST_CLUE, node=one) for one in proved.nodes if proved.is_lost))
 
     def _with_clues(self, found: Finding) -> Finding:
         if found.clues:

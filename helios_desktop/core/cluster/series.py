@@ -398,7 +398,7 @@ class SeriesStore:
         if any(not observer.is_stale for observer in state.observers.values()):
             self._add_term(state, now_ns)
         for observer in state.observers.values():
-            if observer.opened_ns is None:
+            if observer.opened_ns is None or observer.capabilities.has_hindsight:
                 continue
             key = SeriesKey("messages", "", "value", observer.name)
             self._append(key, observer.rate_hz, state, observer, now_ns)
@@ -458,7 +458,8 @@ class SeriesStore:
                 for gap in state.gaps[-_MAX_CHECKED_GAPS:]
             )
         is_after_gap = is_after_gap or off_ns > series.last_s * NS
-        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=_VALID_S.get(key.kind, 0))
+        valid_s = math.inf if key.kind == "term" and state.has_hindsight else _VALID_S.get(key.kind, 0)
+        series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
 
 
 def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKind, str, str, Stats | None, str]]:

@@ -352,6 +352,11 @@ class ClusterState(Struct, frozen=True, gc=False):
         return next((observer.server for observer in self.observers.values()), "server")
 
     @property
+    def has_hindsight(self) -> bool:
+        """Whether it is known from logs: see `Capabilities`."""
+        return any(observer.capabilities.has_hindsight for observer in self.observers.values())
+
+    @property
     def is_simulated(self) -> bool:
         """Whether any server reports that its cluster is simulated."""
         return any(observer.is_simulated for observer in self.observers.values())
@@ -366,7 +371,7 @@ def assess(state: ClusterState, now_ns: int | None = None) -> ClusterHealth:
 
 def is_state_old(state: ClusterState, now_ns: int) -> bool:
     """Return whether the state has not changed for so long, not even by a tick, that it must not look current."""
-    return now_ns - state.now_ns > STALE_AFTER_NS
+    return now_ns - state.now_ns > STALE_AFTER_NS and not state.has_hindsight
 
 
 def observers_by_node(observers: Iterable[ObserverState], *, connected_only: bool = False) -> dict[str, ObserverState]:

@@ -29,6 +29,7 @@ from helios_desktop.core.cluster.leadership import Leadership, find_leadership
 from helios_desktop.core.cluster.membership import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.nodes import collect_nodes
 from helios_desktop.core.cluster.reachability import assess_members
+from helios_desktop.core.cluster.retrospect import look_back, proved_outages
 from helios_desktop.core.cluster.role_history import update_role_spans
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
@@ -47,6 +48,7 @@ from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, Nod
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import in_log_terms
 from helios_desktop.core.model.timestamps import NS
 
 _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
@@ -65,7 +67,7 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
             state, MemberChange("restarted", new.node or "", new.restart.value.after_ns, state.now_ns)
         )
     has_status = new.status is not old.status and new.status is not None
-    if has_status:
+    if has_status and not after.capabilities.has_hindsight:
         state = suspect_data_loss(state, before, after)
         if has_cluster_term_fallen(state, before, after):
             state = replace(state, term=None, members={}, nodes={}, writes=WriteHistory())
@@ -82,6 +84,7 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
             )
         state = replace(state, term=term)
     is_due = has_status and not after.capabilities.is_own_process and state.now_ns - _updated_ns(state) > _REFRESH_NS
+    is_due = is_due or new.conditions is not old.conditions
     if after.is_catching_up or not (is_due or state.members is not members or _shape(before) != _shape(after)):
         return state, events
     state, found = update_view(state, observation)
@@ -132,15 +135,21 @@ def update_view(state: ClusterState, observation: Observation) -> Step:
     if is_tick and (state.changes or state.data_losses):
         state = confirm_data_losses(forget_old_changes(state), Evidence(state))
     evidence = Evidence(state)
-    leadership = find_leadership(evidence)
-    members = assess_members(evidence, leadership)
-    verdict = judge_writes(evidence, leadership, members)
+    has_hindsight = evidence.capabilities.has_hindsight
+    if has_hindsight:
+        leadership, members, verdict = look_back(evidence)
+    else:
+        leadership = find_leadership(evidence)
+        members = assess_members(evidence, leadership)
+        verdict = judge_writes(evidence, leadership, members)
     spans = _update_leaderships(evidence, leadership)
     is_elected = spans is not state.leaderships and spans[-1].until_ns is None and spans[-1].elected_ns == state.now_ns
     state = replace(
         state,
         leaderships=spans,
-        outages=update_outages(evidence, leadership, verdict, is_elected=is_elected),
+        outages=proved_outages(evidence)
+        if has_hindsight
+        else update_outages(evidence, leadership, verdict, is_elected=is_elected),
         writes=track_majority(state.writes, evidence, leadership.leader),
         nodes=collect_nodes(evidence, leadership.leader, members),
     )
@@ -251,6 +260,8 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
         tolerance = 0
     level, headline, detail = sum_up(facts, findings, tolerance)
+    if evidence.capabilities.has_hindsight:
+        headline, detail = in_log_terms(headline), in_log_terms(detail)
     reasons = [Reason(one.text, one.level, next(iter(one.nodes), ""), one.evidence) for one in findings]
     explained = {node for one in findings if one.level is not Health.HEALTHY for node in one.nodes}
     reasons += (one.reason for one in members.values() if one.reason and not (one.is_lost and one.id in explained))
@@ -304,6 +315,7 @@ def _leader_events(before: ClusterState, after: ClusterState, observation: Obser
     if old is not None and is_leaderless and not was_leaderless:
         member = after.health.members.get(old.leader)
         reason = "it was removed" if member is None else "no member that responds has a leader"
+        reason = in_log_terms(reason) if after.has_hindsight else reason
         event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, None)
         yield replace(event, after_ns=began_ns)
     new = after.leaderships[-1] if after.health.leader is not None else None

@@ -74,7 +74,7 @@ def evidence_record(observation: Observation) -> dict[str, object]:
     match observation.kind:
         case Kind.FRAME | Kind.SENT:
             record["type"] = read_frame(observation.text).type or "malformed"
-        case Kind.REST:
+        case Kind.REST | Kind.LOG:
             record["source"] = observation.source
         case Kind.CONNECTION:
             try:

@@ -118,7 +118,7 @@ def event_line(event: Event, file_format: Format, zone: tzinfo | None) -> str:
 
 
 def frame_line(observation: Observation) -> str:
-    """Return an observation as a JSON line with its original text. Only a REST response has `source` and `status`."""
+    """Return an observation as a JSON line with its original text. `source` and `status` are as in `Observation`."""
     is_rest = observation.kind is Kind.REST
     record = {
         "received_at": format_timestamp(observation.received_ns),
@@ -126,7 +126,7 @@ def frame_line(observation: Observation) -> str:
         "connection": observation.epoch,
         "kind": observation.kind.value,
         "text": observation.text,
-        "source": observation.source if is_rest else None,
+        "source": observation.source if is_rest or observation.kind is Kind.LOG else None,
         "status": observation.status if is_rest else None,
     }
     return json_line(record)

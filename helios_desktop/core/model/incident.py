@@ -8,7 +8,7 @@ from msgspec import Struct
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.sentences import as_sentence, in_log_terms
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
@@ -155,6 +155,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     is_begin_seen: False if `since_ns` is only when it was first seen, so that it may be older
     slow_s, unknown_s: for how many seconds writes were slow, and for how many it is unknown whether they worked
     saw_outage:   writes were stopped while it lasted, also if that belongs to another incident
+    is_logged:    it is known from logs, and not from a monitor
     clues:        what was observed, oldest first
     """
 
@@ -182,6 +183,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     slow_s: int = 0
     unknown_s: int = 0
     saw_outage: bool = False
+    is_logged: bool = False
     clues: tuple[Clue, ...] = ()
 
     @property
@@ -241,7 +243,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             parts.append(f"{self.new_leader} took over")
         if self.outage is not None and self.outage.ended_ns is not None:
             parts.append(self.outage.phrase + (f" (the longest of {self.outages})" if self.outages > 1 else ""))
-        return "; ".join(parts)
+        return self.worded("; ".join(parts))
+
+    def worded(self, text: str) -> str:
+        """Return a text about it in the terms that fit how it is known."""
+        return in_log_terms(text) if self.is_logged else text
 
     def record(self) -> dict[str, object]:
         """Return the JSON object."""

@@ -31,6 +31,7 @@ class Kind(StrEnum):
     FRAME = "frame"  # a text frame from the gateway
     SENT = "sent"  # a text frame that we sent: a ping, a subscribe
     REST = "rest"  # an HTTP response; `source` names the request
+    LOG = "log"  # a line of a log as JSON, and what follows from it; `source` is its file and number
     CONNECTION = "connection"  # a `ConnectionChange` as JSON
     TICK = "tick"  # comes once per second; no text, or a `ClockChange` as JSON
 
@@ -41,7 +42,7 @@ class Observation(Struct, frozen=True, gc=False):
     observer:    the name of the gateway's session: the node in `?node=`, otherwise host:port
     epoch:       the number of the connection, from 1 on; 0 before the first
     received_ns: wall clock, nanoseconds since the Unix epoch; never falls within one recording session
-    source:      for a REST response, the method, path and query, without any secret
+    source:      for a REST response, the method, path and query, without any secret; for a log, `file:line`
     status:      for a REST response, the HTTP status; otherwise 0
     """
 

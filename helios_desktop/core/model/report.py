@@ -13,6 +13,7 @@ from msgspec import Meta, Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.messages import (
     LAST_TIME_S,
     MAX_TEXT,
@@ -86,6 +87,8 @@ class Capabilities(Struct, frozen=True, gc=False):
 
     server:             what messages call the server: "gateway" or "member"
     is_own_process:     the server is the member itself, so that they run and stop together
+    has_hindsight:      it reads logs of the past. It reports each change at its true time, and proves all faults and
+                        outages itself, as conditions. There is no connection, and a tick only after a change
     status_period_ns:   how often a status arrives
     contact_timeout_ns: a peer that has been silent for this long is lost
     slowdown:           it is polled this many times less often than usual. The two times above include that
@@ -101,6 +104,7 @@ class Capabilities(Struct, frozen=True, gc=False):
 
     server: str = "gateway"
     is_own_process: bool = False
+    has_hindsight: bool = False
     status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
     contact_timeout_ns: int = 4 * NS
     slowdown: Slowdown = 1
@@ -333,6 +337,11 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     since_ns: when it began; None if that is unknown
     severity: NOTICE for a note, CRITICAL if writes are stopped or data may be lost
     detail:   what was measured, in a few words; value: the number in it
+
+    Only with `Capabilities.has_hindsight`:
+
+    is_lost:  its members take no part in the cluster
+    outage:   the whole time without writes that it is about, also while that lasts
     """
 
     cause: str
@@ -344,6 +353,8 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     severity: Severity = Severity.WARNING
     detail: str = ""
     value: float | None = None
+    is_lost: bool = False
+    outage: Outage | None = None
 
 
 class MemberReport(Struct, frozen=True, gc=False):

@@ -3,13 +3,13 @@
 from typing import Final
 
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.sources.etcd import ETCD
+from helios_desktop.core.sources.etcd import ETCD, ETCD_LOGS
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
 from helios_desktop.core.sources.source import Source
 
-SOURCES: Final[dict[str, Source]] = {source.name: source for source in (HELIOS, ETCD)}
+SOURCES: Final[dict[str, Source]] = {source.name: source for source in (HELIOS, ETCD, ETCD_LOGS)}
 
 read_frame: Final = decode
 """Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""
@@ -19,7 +19,7 @@ def is_message(observation: Observation) -> bool:
     """Return whether it is a message of the cluster: a frame, or a response of a source that pushes none."""
     if observation.kind is Kind.REST:
         return observation.source.partition("?")[0] not in BODY_TYPES
-    return observation.kind is Kind.FRAME
+    return observation.kind in {Kind.FRAME, Kind.LOG}
 
 
 def source_of_scheme(scheme: str) -> Source | None:

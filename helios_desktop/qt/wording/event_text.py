@@ -58,6 +58,8 @@ def origin_text(event: Event, server: str) -> str:
 
 def happened_text(event: Event, style: TimeStyle) -> str:
     """Return when an inferred event happened; "" if a server reported its time."""
+    if event.after_ns == event.at_ns:
+        return f"It happened at {time_text(event.at_ns, style, digits=3, with_zone=True)}."
     if event.after_ns is not None:
         return f"It happened {interval_text(event.after_ns, event.at_ns, style)}."
     if event.is_derived:
@@ -75,6 +77,8 @@ def evidence_text(observation: Observation) -> str:
             return "sent by Helios Desktop"
         case Kind.REST:
             return observation.source
+        case Kind.LOG:
+            return observation.source or "the logs"
         case Kind.CONNECTION:
             return "connection"
         case Kind.TICK:

@@ -1,14 +1,18 @@
 """etcd, over gRPC on its client port."""
 
+from collections.abc import Sequence
 from contextlib import AbstractAsyncContextManager, nullcontext
+from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
 from helios_desktop.core.sources.etcd.access import local_access
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
+from helios_desktop.core.sources.etcd.logs import conclusions
 from helios_desktop.core.sources.etcd.reader import READER
-from helios_desktop.core.sources.source import Endpoint, SessionOptions, Source, SourceSession
+from helios_desktop.core.sources.source import Endpoint, FileContents, OnProgress, SessionOptions, Source, SourceSession
 
 
 def _open_session(endpoint: Endpoint, options: SessionOptions) -> SourceSession:
@@ -22,6 +26,12 @@ def _check_steps(endpoint: Endpoint, _options: CheckOptions) -> AbstractAsyncCon
     from helios_desktop.core.sources.etcd.ssh_check_steps import ssh_steps  # noqa: PLC0415 - see above
 
     return ssh_steps(endpoint) if endpoint.address.is_ssh else nullcontext(())
+
+
+def _read_files(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
+    from helios_desktop.core.sources.etcd.logs.contents import read_contents  # noqa: PLC0415 - few starts need it
+
+    return read_contents(paths, on_progress)
 
 
 def _check_plan(address: Address) -> tuple[CheckStep, ...]:
@@ -44,3 +54,4 @@ ETCD: Final = Source(
     compares_data=True,
     finds_members=True,
 )
+ETCD_LOGS: Final = replace(ETCD, name=conclusions.NAME, reader=conclusions.READER, read_files=_read_files)
