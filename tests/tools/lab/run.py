@@ -77,7 +77,7 @@ def _run_fault(folder: str, name: str, fault_s: str, layout: str) -> None:
     async def script(lab: Lab) -> None:
         lab.fault_s = float(fault_s)
         lab.note("fault", name=name)
-        async with asyncio.timeout(MAX_RUN_S):
+        async with asyncio.timeout(MAX_RUN_S + lab.fault_s):
             await FAULTS[name].script(lab)
 
     run_script(script, Path(folder), LAYOUTS.get(layout))
