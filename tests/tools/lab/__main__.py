@@ -13,7 +13,7 @@ from tests.tools.lab.machines import LAYOUTS
 from tests.tools.lab.replay import SUFFIX, keep, read_run, replay
 from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.lab.slowed import slowdown_of
-from tests.tools.lab.table import course, result_of, table
+from tests.tools.lab.table import course, result_of, table, with_logs
 
 
 def _arguments() -> argparse.Namespace:
@@ -75,6 +75,8 @@ def main() -> int:
         results.append(
             result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows, slowdown_of(run.product))
         )
+        if path.is_dir():
+            results[-1] = with_logs(results[-1], path)
         if arguments.course:
             print(*course(results[-1]), sep="\n")
     print(*table(results), sep="\n")

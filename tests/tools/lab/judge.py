@@ -124,7 +124,7 @@ def judge(truth: Truth, expected: Expected, rows: Sequence[Row], *, is_late: boo
             score.unknown_s += "unknown" in (row.level, row.writes)
             score.false.update(sorted(false))
     score.incidents = len({incident.key for row in rows for incident in row.incidents})
-    wrong = [*_wrong_claims(truth, expected, rows), *_wrong_incidents(truth, expected, rows, GRACE_S * slowdown)]
+    wrong = [*wrong_claims(truth, expected, rows), *_wrong_incidents(truth, expected, rows, GRACE_S * slowdown)]
     score.wrong = list(dict.fromkeys(wrong))
     if expected.is_planned and any(row.level == "critical" for row in rows):
         score.wrong.append("planned work is critical")
@@ -168,7 +168,7 @@ def false_statements(truth: Truth, expected: Expected, row: Row, started: float,
         yield "critical while writes work"
     if row.level == "degraded" and expected.level == "healthy":
         yield "degraded while nothing is wrong"
-    if row.leader is not None and row.leader not in _recent_leaders(truth, expected, row.at, window_s):
+    if row.leader is not None and row.leader not in recent_leaders(truth, expected, row.at, window_s):
         yield f"{row.leader} is leader"
     for node, reachability in row.members.items():
         is_well = node in taking and all(write.is_fast for write in recent if write.node == node)
@@ -202,7 +202,7 @@ def _false_about_writes(
         yield f"writes are {row.writes}"
 
 
-def _recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -> set[str]:
+def recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) -> set[str]:
     """A leader that is cut off or paused does not log that it was replaced, so the next election ends its time."""
     found = set()
     for one in truth.leaders:
@@ -217,7 +217,8 @@ def _recent_leaders(truth: Truth, expected: Expected, at: float, window_s: int) 
 # The whole run
 
 
-def _wrong_claims(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iterator[str]:
+def wrong_claims(truth: Truth, expected: Expected, rows: Sequence[Row]) -> Iterator[str]:
+    """Yield the causes and members that are blamed, and are innocent."""
     allowed = {*expected.causes, *expected.alternatives, *expected.side_effects}
     members = {write.node for write in truth.writes} | {node for row in rows for node in row.members}
     for row in rows:
@@ -248,11 +249,11 @@ def _wrong_incidents(truth: Truth, expected: Expected, rows: Sequence[Row], grac
             if incident.is_over and lasts and is_it:
                 yield f"{claim.cause} is resolved while it lasts"
             if incident.outage is not None:
-                yield from _wrong_outage(truth, incident.outage, is_last=incident is last[incident.key])
+                yield from wrong_outage(truth, incident.outage, is_last=incident is last[incident.key])
 
 
-def _wrong_outage(truth: Truth, outage: SaidOutage, *, is_last: bool) -> Iterator[str]:
-    # One that lasts is judged by its last value, which is the largest.
+def wrong_outage(truth: Truth, outage: SaidOutage, *, is_last: bool) -> Iterator[str]:
+    """Yield if its range misses the truth. One that lasts is judged by its last value, which is the largest."""
     if truth.period_s is None or (outage.longest_s == math.inf and not is_last):
         return
     overlapping = [until - since for since, until in gaps(truth) if since < outage.until and until > outage.since]

@@ -3,22 +3,27 @@
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from pathlib import Path
 from typing import Final
 
 from tests.tools.lab.declaration import Expected
 from tests.tools.lab.judge import Row, Score, judge
+from tests.tools.lab.logs import LogScore, judge_logs, logged_rows
 from tests.tools.lab.truth import Truth, was_slow_before
 
-_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11}  {}"
+_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11} |{:>18}  {}"
 _COLUMNS: Final = ("judged", "false", "unknown", "withdrawn", "stopped", "cause", "incidents")
 _LATE_COLUMNS: Final = ("late: false", "unknown", "verdict", "cause")
-_LEGEND: Final = "Seconds, except for incidents. -: it does not apply. Prometheus: its first new pending alert."
+_LEGEND: Final = (
+    "Seconds, except for incidents. -: it does not apply. Prometheus: its first new pending alert. "
+    "logs: the right cause that the members' logs show."
+)
 
 
 @dataclass(frozen=True)
 class Result:
-    """One run, with the rows of both monitors and their scores."""
+    """One run, with the rows of both monitors and their scores. `logs` is None if the members' logs were not kept."""
 
     truth: Truth
     expected: Expected
@@ -26,11 +31,14 @@ class Result:
     late_rows: Sequence[Row]
     product: Score
     late: Score
+    logged_rows: Sequence[Row] = ()
+    logs: LogScore | None = None
 
     @property
     def mistakes(self) -> list[str]:
         """All that is false or wrong."""
-        return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes)]
+        logs = () if self.logs is None else (f"logs: {text}" for text in self.logs.wrong)
+        return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes), *logs]
 
 
 def result_of(
@@ -39,6 +47,18 @@ def result_of(
     """Judge both monitors."""
     late = judge(truth, expected, late_rows, is_late=True, slowdown=slowdown)
     return Result(truth, expected, rows, late_rows, judge(truth, expected, rows, slowdown=slowdown), late)
+
+
+def with_logs(result: Result, folder: Path) -> Result:
+    """Judge the members' logs in the folder of the run, too."""
+    rows = logged_rows(folder, result.truth.zero_ns)
+    return replace(result, logged_rows=rows, logs=judge_logs(result.truth, result.expected, rows, result.rows))
+
+
+def _logs(result: Result) -> str:
+    if result.logs is None:
+        return "-"
+    return "WRONG" if result.logs.wrong else "+".join(result.logs.causes) or ("none" if result.expected.causes else "-")
 
 
 def _time(seconds: float | None, *, applies: bool) -> str:
@@ -67,7 +87,7 @@ def _verdict(result: Result) -> str:
 
 def table(results: Sequence[Result]) -> Iterator[str]:
     """Yield a line per run, and the totals."""
-    yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "verdict")
+    yield _LINE.format("fault", *_COLUMNS, *_LATE_COLUMNS, "Prometheus", "logs", "verdict")
     for result in results:
         one, late = result.product, result.late
         has_cause, has_late = bool(result.expected.causes), bool(result.late_rows)
@@ -85,6 +105,7 @@ def table(results: Sequence[Result]) -> Iterator[str]:
             _time(late.verdict_s, applies=has_late),
             _time(late.named_s, applies=has_late and has_cause),
             first_pending(result.truth),
+            _logs(result),
             _verdict(result),
         )
     scores = [score for result in results for score in (result.product, result.late)]
@@ -124,7 +145,7 @@ def course(result: Result) -> Iterator[str]:
     lines += [(at, "probe", text) for at, text in probe_lines(truth)]
     lines += [(one.since, "log", f"{one.node} became leader") for one in truth.leaders]
     lines += [(alert.at, "Prometheus", f"{alert.name} is {alert.state}") for alert in truth.alerts or ()]
-    for who, rows in (("product", result.rows), ("late", result.late_rows)):
+    for who, rows in (("product", result.rows), ("late", result.late_rows), ("logs", result.logged_rows)):
         said = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
         lines += [(at, who, text) for at, text in _changes(said)]
         incidents: defaultdict[object, list[tuple[float, str]]] = defaultdict(list)

@@ -1,0 +1,106 @@
+"""Judges what the product says about the members' logs of a run: against the truth, and against the live recording.
+
+Logs can show less than a monitor, so only a contradiction is a mistake.
+"""
+
+import math
+import tempfile
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.recordings.importing import import_logs
+from tests.tools.lab.declaration import EFFECTS, Expected
+from tests.tools.lab.judge import WINDOW_S, Row, SaidIncident, recent_leaders, wrong_claims, wrong_outage
+from tests.tools.lab.replay import read_observations, replay
+from tests.tools.lab.truth import Truth
+
+_SLACK_S: Final = 1
+"""The times of a mark, a write of the probe and a line differ by this much for one event."""
+
+
+@dataclass(frozen=True)
+class LogScore:
+    """`causes` are those of the incidents in the logs that explain the fault."""
+
+    causes: tuple[str, ...]
+    wrong: tuple[str, ...]
+
+
+@dataclass(frozen=True)
+class _Span:
+    """The last version of an incident, and from when to when it was reported."""
+
+    incident: SaidIncident
+    since: float
+    until: float
+
+
+def logged_rows(folder: Path, zero_ns: int) -> list[Row]:
+    """Import the members' logs of a run, and return what is said after each change."""
+    with tempfile.TemporaryDirectory() as temporary:
+        recording = Path(temporary, "logs.helios")
+        import_logs(sorted(folder.glob("n?.log")), recording, lambda _done, _total: None)
+        return replay(read_observations(recording), zero_ns)
+
+
+def judge_logs(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows: Sequence[Row]) -> LogScore:
+    """Judge the time from the first mark to the end of the run. Before and after it, members start and stop."""
+    logged, live = _spans(truth, rows), _spans(truth, live_rows)
+    incidents = tuple(span.incident for span in logged)
+    wrong = list(wrong_claims(truth, expected, [Row(truth.end, "", "", members=rows[-1].members, incidents=incidents)]))
+    for span in logged:
+        if (outage := span.incident.outage) is not None and outage.until < truth.end:
+            wrong += wrong_outage(truth, outage, is_last=True)
+    wrong += (
+        f"{row.leader} is leader"
+        for row in rows
+        if row.leader and row.at < truth.end
+        if row.leader not in recent_leaders(truth, expected, row.at + _SLACK_S, 2 * _SLACK_S)
+    )
+    wrong += (f"unlike live: {text}" for span in live for text in _contradictions(truth, expected, span, logged))
+    wrong += (f"unlike live: {text}" for text in _other_leaders(truth, expected, rows, live_rows))
+    right = {one.claim.cause for one in incidents} & {*expected.causes, *expected.alternatives}
+    return LogScore(tuple(sorted(right)), tuple(dict.fromkeys(wrong)))
+
+
+def _spans(truth: Truth, rows: Sequence[Row]) -> list[_Span]:
+    spans: dict[object, _Span] = {}
+    for row in rows:
+        for incident in row.incidents if row.at < truth.end else ():
+            since = spans[incident.key].since if incident.key in spans else row.at
+            spans[incident.key] = _Span(incident, since, row.at if incident.is_over else math.inf)
+    return [span for span in spans.values() if span.until >= truth.marks[0].at]
+
+
+def _contradictions(truth: Truth, expected: Expected, live: _Span, logged: Sequence[_Span]) -> Iterator[str]:
+    """Compare a live incident with those in the logs at the same time. A monitor notices it a little later."""
+    claim, outage = live.incident.claim, live.incident.outage
+    together = [one.incident for one in logged if one.since <= live.until and live.since - 2 * WINDOW_S <= one.until]
+    claims = [one.claim for one in together if one.claim.cause not in EFFECTS]
+    if claims and claim.cause not in EFFECTS:
+        same = [one for one in claims if not (one.nodes and claim.nodes) or set(one.nodes) & set(claim.nodes)]
+        # The causes that a fault declares are all true of it.
+        true = {*expected.causes, *expected.alternatives, *expected.side_effects}
+        causes = true if claim.cause in true else {claim.cause}
+        if not same and not claim.is_probable and not all(one.is_probable for one in claims):
+            yield f"{claims[0].cause} of {' and '.join(claims[0].nodes)}, not of {' and '.join(claim.nodes)}"
+        elif same and not claim.is_probable and not any(one.is_probable or one.cause in causes for one in same):
+            yield f"{same[0].cause}, not {claim.cause}"
+    others = [one.outage for one in together if one.outage is not None]
+    others = [one for one in others if outage is not None and one.since < outage.until and outage.since < one.until]
+    if outage is not None and others:
+        other, slack_s = max(others, key=lambda one: one.shortest_s), truth.period_s or 0
+        if other.shortest_s > outage.longest_s + slack_s or outage.shortest_s > other.longest_s + slack_s:
+            said, was = (f"{one.shortest_s:.1f} to {one.longest_s:.1f} s" for one in (other, outage))
+            yield f"an outage of {said}, not {was}"
+
+
+def _other_leaders(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows: Sequence[Row]) -> Iterator[str]:
+    for live in live_rows if "split_brain" not in expected.causes else ():
+        before = [row for row in rows if row.at < live.at - WINDOW_S][-1:]
+        recent = [*before, *(row for row in rows if live.at - WINDOW_S <= row.at <= live.at + _SLACK_S)]
+        leaders = {row.leader for row in recent}
+        if live.leader and live.at < truth.end and leaders and leaders.isdisjoint({None, live.leader}):
+            yield f"{recent[-1].leader} leads, not {live.leader}"
