@@ -247,6 +247,7 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
     if outage is not None:
         verb = outage.verb if outage.shortest_ns else "perhaps paused"
         where = "" if outage.is_proved else " on the members that responded"
+        verb = "no leader" if incident.is_logged and outage.is_leaderless else verb
         parts.append((outage.began_ns[1], f"{verb} for {outage.text}{where}"))
     elif incident.saw_outage:
         return Statement("Stopped at times.", "That outage belongs to another incident.")
@@ -279,7 +280,7 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
     if incident.outages > 1:
         return f"That was the longest of {incident.outages} interruptions."
     if incident.is_logged:
-        return "The cluster had no leader." * outage.is_leaderless
+        return "Writes were stopped for at least that long." * outage.is_leaderless
     if outage.is_refused:
         return "The graph counts refused writes as commits."
     if outage.is_unapplied and not outage.is_leaderless:
@@ -325,6 +326,7 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
     if outage is not None and outage.shortest_ns:
         where = "" if outage.is_proved else incident.worded("on the members that responded")
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
+        again = "There was a leader again" if incident.is_logged and outage.is_leaderless else again
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):
             if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > NOTICEABLE_S * NS for one in marks + last):
                 marks.append(TimelineMark(at_ns, what, where))

@@ -18,6 +18,7 @@ from helios_desktop.core.cluster.inferred_events import inferred
 from helios_desktop.core.cluster.proved_incidents import (
     TOGETHER_NS,
     find_proved_incident,
+    proved_part,
     with_proved_end,
     with_proved_outage,
 )
@@ -126,6 +127,10 @@ class _Grouping:
         """Assign a finding. Members that were lost at different times belong to different incidents."""
         if _scope(finding.cause) is not Scope.CAUSE or not finding.nodes:
             self._assign(finding, self._find(finding, ""))
+            return
+        if self._facts.evidence.capabilities.has_hindsight:
+            for part in (proved_part(finding, node, self._facts) for node in finding.nodes):
+                self._assign(part, self._find(part, ""))
             return
         nodes = sorted(finding.nodes, key=lambda node: not any(node in one.nodes for one in self._candidates()))
         for node in nodes:
@@ -414,8 +419,11 @@ def _with_effects(incident: Incident, findings: Sequence[Finding], state: Cluste
     if _scope(incident.cause) is Scope.CONDITION and incident.outage is None and len(findings) < 2:
         return replace(incident, wrote=incident.wrote or health.writes is Writes.WORKING)
     is_lasting = any(one.level is not Health.HEALTHY for one in findings)
-    if health.votes is not None and is_lasting and (incident.votes is None or health.votes.left < incident.votes.left):
-        incident = replace(incident, votes=health.votes)
+    votes = health.votes
+    if votes is not None and is_lasting and (incident.votes is None or votes.left < incident.votes.left):
+        # Members without a log may be down as well, unless there is a leader.
+        is_known = not incident.is_logged or health.has_leader or votes.left < votes.quorum
+        incident = replace(incident, votes=votes) if is_known else incident
     if is_lasting and state.writes.rises and state.writes.rises[-1].after_ns > incident.since_ns:
         incident = replace(incident, wrote=True)
     led = [span for span in state.leaderships[-20:] if span.since_ns < incident.since_ns]

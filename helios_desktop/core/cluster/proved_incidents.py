@@ -35,16 +35,22 @@ def find_proved_incident(finding: Finding, candidates: Sequence[Incident], facts
         for one in same
         if (one.until_ns is None and (not _is_lost(finding.nodes, facts) or now_ns - one.since_ns <= _AT_ONCE_NS))
         # Planned work goes from member to member.
-        or (rule.is_planned and now_ns - (one.until_ns or 0) <= TOGETHER_NS)
+        or (rule.is_planned and now_ns - (one.until_ns or now_ns) <= TOGETHER_NS)
     )
     # The cause of an election can be dated a moment after it began. A member that is down can then fail to start.
     earlier = (
         one
         for one in lasting
         if (RULES[one.cause].scope is Scope.EFFECT and now_ns - one.since_ns <= TOGETHER_NS)
-        or (_is_lost(finding.nodes, facts) and one.nodes == finding.nodes and not RULES[one.cause].disturbs)
+        or (_is_lost(finding.nodes, facts) and one.nodes == finding.nodes and one.cause == "stopped")
     )
     return next(own, None) or next(together, None) or (next(earlier, None) if rule.scope is Scope.CAUSE else None)
+
+
+def proved_part(finding: Finding, node: str, facts: Facts) -> Finding:
+    """Return the part of a finding that is about one member, with the time at which it began there."""
+    own = next(one for one in facts.evidence.conditions[finding.cause] if node in one.nodes)
+    return replace(finding, nodes=(node,), since_ns=own.since_ns, detail=own.detail, value=own.value)
 
 
 def _is_lost(nodes: Sequence[str], facts: Facts) -> bool:
@@ -54,10 +60,10 @@ def _is_lost(nodes: Sequence[str], facts: Facts) -> bool:
 def _fit(incident: Incident, effect: Finding, facts: Facts) -> int:
     """Return how well an incident explains an election or an outage; 0 if it does not."""
     rule, outage = RULES[incident.cause], incident.outage
-    present = [one.outage for one in facts.evidence.conditions.get(effect.cause, ()) if one.outage is not None]
-    if outage is not None and outage_key(outage) in map(outage_key, present):
+    is_refusal = effect.cause == "writes_stopped"
+    if outage is not None and outage.ended_ns is None and outage.is_refused == is_refusal:
         return 5
-    if facts.writes.is_refused and effect.cause == "writes_stopped":
+    if is_refusal:
         return int(rule.disturbs and not rule.is_planned) * (1 + (rule.rank <= RULES["no_space"].rank))
     began_ns, votes = effect.since_ns or facts.now_ns, facts.state.health.votes
     old = [span.leader for span in facts.state.leaderships[-20:] if span.since_ns < began_ns][-1:]

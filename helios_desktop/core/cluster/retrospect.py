@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.evidence import Evidence
 from helios_desktop.core.cluster.health import Health, MemberHealth, Reachability, Reason, Writes
 from helios_desktop.core.cluster.leadership import Leadership
-from helios_desktop.core.cluster.state import MAX_SPANS
+from helios_desktop.core.cluster.state import MAX_SPANS, LeadershipSpan
 from helios_desktop.core.cluster.writes import WriteVerdict
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Outage
@@ -47,23 +47,22 @@ def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], 
         return Leadership(False if outage.is_proved else None)
     # What was said before an outage is about the leader that was lost.
     since_ns = 0 if outage is None else outage.began_ns[1]
+    last = next(reversed(evidence.state.leaderships), LeadershipSpan("", 0, 0))
     named = [
         (status.term or 0, status.leader)
         for node in evidence.valid.keys() - losses.keys()
         if (status := evidence.status(node)) and status.leader and status.at_ns >= since_ns
+        # A member can miss an election. Only a later line shows that the term fell.
+        if (status.term or 0) >= (last.term or 0) or status.at_ns > last.since_ns
     ]
     term, leader = max(named, default=(0, ""))
     own = evidence.status(leader)
     has_denied = own is not None and own.role is not Role.LEADER and (own.term is None or own.term > term)
-    has_stepped_down = own is not None and own.term == term and own.role is not Role.LEADER and _has_led(evidence, term)
+    # By a clock that is a little off, followers can name a leader before it has won.
+    has_stepped_down = own is not None and own.role is not Role.LEADER and own.term == term == last.term
     if leader not in evidence.state.members or leader in losses or has_denied or has_stepped_down:
         return Leadership()
     return Leadership(True, leader, term or None)
-
-
-def _has_led(evidence: Evidence, term: int) -> bool:
-    """Return whether a term has had its leader. By a clock that is a little off, followers can name it too early."""
-    return any(span.term == term for span in evidence.state.leaderships[-1:])
 
 
 def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedCondition | None) -> MemberHealth:

@@ -188,7 +188,7 @@ class Rule:
         text = "Another line shows it, too."
         clues = [
             first,
-            *(replace(first, kind=f"{self.name}:2", text=text, message=one) for one in proved.evidence[1:2]),
+            *(replace(first, kind=f"{self.name}:2", node="", text=text, message=one) for one in proved.evidence[1:2]),
         ]
         return (*clues, *(Clue(kind=LOST_CLUE, node=one) for one in proved.nodes if proved.is_lost))
 
@@ -204,6 +204,7 @@ class Rule:
         """Return the finding with the sentences for its members."""
         words = sentence_words(found.nodes, found.detail, is_probable=found.is_probable)
         active, resolved = self.active.format_map(words), self.resolved.format_map(words)
+        active, resolved = active.removesuffix(" ()"), resolved.removesuffix(" ()")  # nothing was measured
         headline = as_sentence(active.replace("{duration}", ""), next(iter(found.nodes), "")).removesuffix(".")
         label = f"Probably {self.label[:1].lower()}{self.label[1:]}" if found.is_probable else self.label
         return replace(found, cause=self.name, headline=headline, phrases=(active, resolved), label=label)

@@ -87,6 +87,11 @@ class Outage(Struct, frozen=True, gc=False):
         what = f"were {self.verb}" if self.shortest_ns else "may have paused"
         return f"writes {what} for {self.text}"
 
+    @property
+    def leaderless_phrase(self) -> str:
+        """What logs prove of it. Writes can have been stopped for longer, while there was a leader."""
+        return f"{'there was' if self.is_proved else 'the members that responded had'} no leader for {self.text}"
+
 
 class Ending(StrEnum):
     """Why an incident is over."""
@@ -231,6 +236,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """Return what happened, with its duration if it is over."""
         length_ns = 0 if self.until_ns is None else self.until_ns - self.since_ns
         word = "for" if self.times == 1 else "on and off for"
+        word += " at least" * (self.is_logged and not self.is_begin_seen)
         return self.text(f" {word} {duration_text(length_ns)}" if length_ns >= NS else "")
 
     def text(self, duration: str = "") -> str:
@@ -242,7 +248,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         if self.new_leader not in (None, *self.nodes):
             parts.append(f"{self.new_leader} took over")
         if self.outage is not None and self.outage.ended_ns is not None:
-            parts.append(self.outage.phrase + (f" (the longest of {self.outages})" if self.outages > 1 else ""))
+            phrase = (
+                self.outage.leaderless_phrase if self.is_logged and self.outage.is_leaderless else self.outage.phrase
+            )
+            parts = [part for part in parts if not phrase.startswith(part)]
+            parts.append(phrase + (f" (the longest of {self.outages})" if self.outages > 1 else ""))
         return self.worded("; ".join(parts))
 
     def worded(self, text: str) -> str:

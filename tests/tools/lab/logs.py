@@ -6,13 +6,14 @@ Logs can show less than a monitor, so only a contradiction is a mistake.
 import math
 import tempfile
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.recordings.importing import import_logs
 from tests.tools.lab.declaration import EFFECTS, Expected
-from tests.tools.lab.judge import WINDOW_S, Row, SaidIncident, recent_leaders, wrong_claims, wrong_outage
+from tests.tools.lab.judge import WINDOW_S, Row, SaidIncident, SaidOutage, recent_leaders, wrong_claims, wrong_outage
 from tests.tools.lab.replay import read_observations, replay
 from tests.tools.lab.truth import Truth
 
@@ -52,14 +53,14 @@ def judge_logs(truth: Truth, expected: Expected, rows: Sequence[Row], live_rows:
     wrong = list(wrong_claims(truth, expected, [Row(truth.end, "", "", members=rows[-1].members, incidents=incidents)]))
     for span in logged:
         if (outage := span.incident.outage) is not None and outage.until < truth.end:
-            wrong += wrong_outage(truth, outage, is_last=True)
+            wrong += wrong_outage(truth, _as_writes(outage, expected), is_last=True)
     wrong += (
         f"{row.leader} is leader"
         for row in rows
         if row.leader and row.at < truth.end
         if row.leader not in recent_leaders(truth, expected, row.at + _SLACK_S, 2 * _SLACK_S)
     )
-    wrong += (f"unlike live: {text}" for span in live for text in _contradictions(truth, expected, span, logged))
+    wrong += (f"unlike live: {text}" for span in logged for text in _contradictions(truth, expected, span, live))
     wrong += (f"unlike live: {text}" for text in _other_leaders(truth, expected, rows, live_rows))
     right = {one.claim.cause for one in incidents} & {*expected.causes, *expected.alternatives}
     return LogScore(tuple(sorted(right)), tuple(dict.fromkeys(wrong)))
@@ -74,26 +75,33 @@ def _spans(truth: Truth, rows: Sequence[Row]) -> list[_Span]:
     return [span for span in spans.values() if span.until >= truth.marks[0].at]
 
 
-def _contradictions(truth: Truth, expected: Expected, live: _Span, logged: Sequence[_Span]) -> Iterator[str]:
-    """Compare a live incident with those in the logs at the same time. A monitor notices it a little later."""
-    claim, outage = live.incident.claim, live.incident.outage
-    together = [one.incident for one in logged if one.since <= live.until and live.since - 2 * WINDOW_S <= one.until]
+def _as_writes(outage: SaidOutage, expected: Expected) -> SaidOutage:
+    """Return what a time without a leader says about writes. Some faults also stop them while there is a leader."""
+    may_be_longer = any(RULES[cause].disturbs and cause != "no_space" for cause in expected.causes)
+    return replace(outage, longest_s=math.inf) if may_be_longer else outage
+
+
+def _contradictions(truth: Truth, expected: Expected, logged: _Span, live: Sequence[_Span]) -> Iterator[str]:
+    """Compare an incident in the logs with the live ones at the same time. A monitor notices them a little later."""
+    claim = logged.incident.claim
+    together = [one.incident for one in live if logged.since <= one.until and one.since - 2 * WINDOW_S <= logged.until]
     claims = [one.claim for one in together if one.claim.cause not in EFFECTS]
-    if claims and claim.cause not in EFFECTS:
+    if claims and claim.cause not in EFFECTS and not claim.is_probable:
         same = [one for one in claims if not (one.nodes and claim.nodes) or set(one.nodes) & set(claim.nodes)]
         # The causes that a fault declares are all true of it.
         true = {*expected.causes, *expected.alternatives, *expected.side_effects}
         causes = true if claim.cause in true else {claim.cause}
-        if not same and not claim.is_probable and not all(one.is_probable for one in claims):
-            yield f"{claims[0].cause} of {' and '.join(claims[0].nodes)}, not of {' and '.join(claim.nodes)}"
-        elif same and not claim.is_probable and not any(one.is_probable or one.cause in causes for one in same):
-            yield f"{same[0].cause}, not {claim.cause}"
-    others = [one.outage for one in together if one.outage is not None]
-    others = [one for one in others if outage is not None and one.since < outage.until and outage.since < one.until]
-    if outage is not None and others:
-        other, slack_s = max(others, key=lambda one: one.shortest_s), truth.period_s or 0
+        if not same and not all(one.is_probable for one in claims):
+            yield f"{claim.cause} of {' and '.join(claim.nodes)}, not of {' and '.join(claims[0].nodes)}"
+        elif same and not any(one.is_probable or one.cause in causes for one in same):
+            yield f"{claim.cause}, not {same[0].cause}"
+    if logged.incident.outage is not None:
+        outage, slack_s = _as_writes(logged.incident.outage, expected), truth.period_s or 0
+        others = [one.outage for one in together if one.outage is not None]
+        others = [one for one in others if one.since < outage.until and outage.since < one.until]
+        other = max(others, key=lambda one: one.shortest_s, default=outage)
         if other.shortest_s > outage.longest_s + slack_s or outage.shortest_s > other.longest_s + slack_s:
-            said, was = (f"{one.shortest_s:.1f} to {one.longest_s:.1f} s" for one in (other, outage))
+            said, was = (f"{one.shortest_s:.1f} to {one.longest_s:.1f} s" for one in (outage, other))
             yield f"an outage of {said}, not {was}"
 
 
