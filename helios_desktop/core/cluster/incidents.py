@@ -432,7 +432,9 @@ def _with_effects(incident: Incident, findings: Sequence[Finding], state: Cluste
         incident = replace(incident, was_leader=True)
     has_effect = any(_scope(one.cause) is Scope.EFFECT for one in findings)
     # The cause can be found after the change of the leader is no longer a finding.
-    is_related = has_effect or incident.was_leader
+    is_related = (
+        has_effect and not (incident.is_logged and incident.outage and incident.outage.is_refused)
+    ) or incident.was_leader
     if is_related and led and health.leader not in (None, led[-1].leader) and _scope(incident.cause) is Scope.CAUSE:
         incident = replace(incident, new_leader=None if incident.is_planned else incident.new_leader or health.leader)
     return incident if incident.is_logged else _with_outage(incident, state, has_effect=has_effect)

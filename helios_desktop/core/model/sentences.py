@@ -58,7 +58,7 @@ _LOG_TERMS: Final = {
     "responded again": "took part again",
     "Responses became late": "The delays began",
     "Responses were on time again": "The delays ended",
-    "looks the same from here": "looks the same in these logs",
+    "the same from here": "the same in these logs",
     "may have been a planned transfer or an election after a short pause, which would look the same": (
         "follows from no fault that the logs show"
     ),
