@@ -71,8 +71,10 @@ machine. None of this is a timed test.
     fewer with `HELIOS_BENCH_CLUSTERS=20`.
 11. Two gateways watch that etcd under ten names, and a follower is killed: the mean time until the webhook has the
     alert. One gateway also watches a member that hangs, and a server that poses as 17 members with the largest metrics.
+12. Generated logs of three members under load, of which 57 % are `request stats`, become a recording with its
+    incidents. The peer is `jq -c 'select(.level=="warn")'`. Choose another size with `HELIOS_BENCH_LOG_MB=200`.
 """
-ROWS: Final = range(1, 12)
+ROWS: Final = range(1, 13)
 
 
 @dataclass(frozen=True)

@@ -14,7 +14,7 @@ from tests.docs import performance
 from tests.e2e.etcd.cluster import ETCD
 from tests.programs import skip_unless_ci
 from tests.tools.benchmarks import __main__ as bench
-from tests.tools.benchmarks import clusters, results
+from tests.tools.benchmarks import clusters, logs, results
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.results import BenchmarkResult
 
@@ -110,6 +110,8 @@ def test_benchmark_runs_at_a_tiny_size(row: int) -> None:
         skip_unless_ci("etcd is missing: run `make etcd`, or set HELIOS_ETCD to the folder that contains it")
     if bench.MEASURES[row] is clusters.measure_one and not clusters.PROMETHEUS:
         skip_unless_ci("Prometheus is missing: run `make prometheus`, or set HELIOS_PROMETHEUS to its folder")
+    if bench.MEASURES[row] is logs.measure and not logs.JQ:
+        pytest.skip("jq is missing")
     # A thread of its own, because some run an event loop, and pytest-asyncio owns that of this thread.
     with ThreadPoolExecutor(1) as thread:
         figures = thread.submit(bench.MEASURES[row], True).result()
