@@ -145,7 +145,9 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
     ]
     led = [LeadershipInterval(one.leader, one.term, one.since_ns, end_ns(one.until_ns)) for one in state.leaderships]
     # A leader's span ends when the monitor notices it, which can be after the outage began.
-    layers = (blind, leaderless, list(_uncertain_ends(leaderless, led, state.now_ns)), led)
+    # But a leader that committed nothing for seconds was still the leader.
+    throughout = [one for one in leaderless if one.outage is not None and not one.outage.had_leader]
+    layers = (blind, throughout, list(_uncertain_ends(leaderless, led, state.now_ns)), led, leaderless)
     edges_ns = {edge_ns for layer in layers for one in layer for edge_ns in (one.since_ns, one.until_ns)}
     first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
     unknown = LeadershipInterval(None, None, 0, 0, is_known=False)

@@ -106,6 +106,14 @@ def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
     assert (leaderless_ns(state, 0, 40), unknown_ns(state, 0, 40)) == (3, 3)
 
 
+def test_leader_that_committed_nothing_keeps_its_lane_until_the_election() -> None:
+    outage = Outage((8, 11), 24, 27, is_leaderless=True, had_leader=True)
+    spans = (LeadershipSpan("node1", 1, 0, 22), LeadershipSpan("node2", 2, 27))
+    state = ClusterState(now_ns=40, leaderships=spans, outages=(outage,))
+    found = [(one.leader, one.until_ns) for one in leadership_intervals(state)]
+    assert (found, leaderless_ns(state, 0, 40)) == ([("node1", 22), (None, 24), (None, 27), ("node2", 40)], 2)
+
+
 def test_intervals_begin_with_the_oldest_leader_that_is_kept() -> None:
     spans = tuple(LeadershipSpan("node1", at_ns, at_ns, at_ns + 1) for at_ns in range(10, 10 + MAX_SPANS))
     state = ClusterState(now_ns=10 + MAX_SPANS, leaderships=spans, blind_spans=(BlindSpan(2, 4),))
