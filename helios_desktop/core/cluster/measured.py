@@ -50,6 +50,17 @@ def standstill(facts: Facts, report: MemberReport) -> list[Measurement]:
     )
 
 
+def blocked_sending(facts: Facts, node: str, report: MemberReport) -> list[Measurement]:
+    """Return the last measurements in which a member sent nothing, if each peer misses more links than it does.
+
+    Then its connections take no more data. While only its disk hangs, the heartbeats of its links still arrive.
+    """
+    missing = [facts.evidence.missing_links(peer) for peer, _report in measured_members(facts) if peer != node]
+    if report.measurements[-1].links is None or min(missing, default=0) <= facts.evidence.missing_links(node):
+        return []
+    return streak(report, lambda one: not one.sent_bytes and one.delay_ms < PROMPT_MS)
+
+
 def unchanged(report: MemberReport, value: Callable[[MemberStatus], object]) -> list[MemberStatus]:
     """Return the last statuses that have the same value as the very last one, oldest first."""
     return list(takewhile(lambda one: value(one) == value(report.statuses[-1]), reversed(report.statuses)))[::-1]

@@ -295,6 +295,12 @@ def _right_causes(truth: Truth, expected: Expected, row: Row) -> set[str]:
     return {claim.cause for claim in right} if blamed <= {node for claim in right for node in claim.nodes} else set()
 
 
+def _was_outage_over(truth: Truth, at: float) -> bool:
+    """Whether the fault has stopped writes, but only before that time."""
+    ends = [until for since, until in gaps(truth) if min(until, truth.end) - since > STOPPED_WITHIN_S]
+    return bool(ends) and max(ends) < at
+
+
 def _time_diagnosis(score: Score, truth: Truth, expected: Expected, rows: Sequence[Row], late: float | None) -> None:
     since = late or 0.0
     repaired = next((mark.at for mark in truth.marks if mark.phase == "repair"), truth.end)
@@ -313,7 +319,14 @@ def _time_diagnosis(score: Score, truth: Truth, expected: Expected, rows: Sequen
         score.wrong.append("member and cause are not named")
     elif expected.causes and expected.within_s is not None:
         _check_target(score, "cause", score.named_s, max(expected.within_s, 0 if late is None else LATE_CAUSE_WITHIN_S))
-    if expected.level in ("degraded", "critical") and not {expected.level, "critical"} & {row.level for row in rows}:
-        score.wrong.append(f"never {expected.level}")
+    level = expected.level
+    if (
+        level == "critical"
+        and late is not None
+        and _was_outage_over(truth, late + LATE_VERDICT_WITHIN_S * score.slowdown)
+    ):
+        level = "degraded"
+    if level in ("degraded", "critical") and not {level, "critical"} & {row.level for row in rows}:
+        score.wrong.append(f"never {level}")
     if not score.incidents and expected.causes:
         score.wrong.append("no incident")

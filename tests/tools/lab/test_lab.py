@@ -13,8 +13,6 @@ from tests.tools.lab.table import course, result_of
 
 RUNS: Final = (*FAULTS, "too-many-requests-on-a-busy-machine")
 SLOW_MISTAKES: Final = {
-    # The late monitor starts 3 s before an election ends the outage, which is less than it needs for a verdict.
-    "mtu-black-hole": ["late: never critical"],
     # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
     "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s"],
 }

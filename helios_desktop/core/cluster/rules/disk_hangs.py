@@ -6,6 +6,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import (
     STANDS_NS,
+    blocked_sending,
     covers,
     measured_members,
     per_second,
@@ -24,7 +25,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         still = standstill(facts, report)
         is_seen = len(still) > 1 and covers(facts, still)  # one alone can cover a time in which it was frozen
-        if is_seen and _has_work(facts, node, report, still) and not facts.evidence.is_cut_off(node):
+        is_network = is_seen and (facts.evidence.is_cut_off(node) or blocked_sending(facts, node, report))
+        if is_seen and _has_work(facts, node, report, still) and not is_network:
             yield Finding(
                 nodes=(node,),
                 text=f"{node} runs and has work, but writes nothing to its disk.",

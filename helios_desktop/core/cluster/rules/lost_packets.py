@@ -1,10 +1,13 @@
-"""A follower responds to heartbeats, but gets none of the leader's entries. Mostly, large packets are dropped (MTU)."""
+"""For 4 s, a follower gets heartbeats but no entries, or a member receives messages but can send none.
+
+Mostly, large packets are dropped (MTU).
+"""
 
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
-from helios_desktop.core.cluster.measured import covers, measured_members, start_ns, streak
+from helios_desktop.core.cluster.measured import blocked_sending, covers, measured_members, start_ns, streak
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step, takes_part
 from helios_desktop.core.model.timestamps import NS
 
@@ -12,6 +15,12 @@ from helios_desktop.core.model.timestamps import NS
 def _find(facts: Facts) -> Iterator[Finding]:
     found, leader = list(_followers_without_entries(facts)), facts.leadership.leader
     yield from found
+    for node, report in measured_members(facts):
+        if covers(facts, blocked := blocked_sending(facts, node, report)):
+            text = f"{node} gets the messages of its peers, but its own do not arrive."
+            yield Finding(
+                nodes=(node,), text=text, evidence=report.measured, since_ns=start_ns(blocked), is_probable=True
+            )
     # Then nothing singles out the followers: the leader is at one end of each path that fails.
     if leader is not None and found and len(found) == len(facts.members) - 1:
         yield Finding(
@@ -58,12 +67,12 @@ def _gets_entries(facts: Facts, node: str) -> bool:
 RULE = Rule(
     name="lost_packets",
     condition=_find,
-    reads="the log syncs and the commit index of the leader and its followers, and the bytes that they send",
+    reads="the log syncs and the commit index of each member, the bytes that it sends, and its links",
     rank=31,
     label="Losing packets",
     active="packets to or from {nodes} are {probably}lost",
     resolved="packets to or from {nodes} were {probably}lost{duration}",
-    why="heartbeats reach {who}, but the larger packets with entries {probably}do not",
+    why="small packets reach {who} and the others, but the larger ones with entries {probably}do not",
     begins="Entries stopped arriving",
     ends="Entries arrived again",
     advice=(
