@@ -50,7 +50,7 @@ MIXIN_ALERTS: Final = {
 }
 """Each with a remark, which it needs if no rule names it in `mixin_alerts`."""
 _WORDS: Final = {
-    **{name: name.upper() for name in ("host", "member_id", "other_id", "endpoint")},
+    **{name: name.upper() for name in ("host", "member_id", "other_id", "endpoint", "port")},
     **CAPABILITIES.programs,
     "nodes": "MEMBER",
     "ends": "HOST and the other members",

@@ -1,7 +1,7 @@
 """Each rule declares what docs/rules.md says about it."""
 
 from helios_desktop.core.cluster.rules import RULES
-from tests.docs.rules import MIXIN_ALERTS, fires
+from tests.docs.rules import MIXIN_ALERTS, counterparts, fires
 
 
 def test_each_rule_says_what_it_reads_when_it_fires_and_what_to_do() -> None:
@@ -10,3 +10,7 @@ def test_each_rule_says_what_it_reads_when_it_fires_and_what_to_do() -> None:
 
 def test_rules_name_only_alerts_that_the_mixin_has() -> None:
     assert {alert for rule in RULES.values() for alert in rule.mixin_alerts} <= MIXIN_ALERTS.keys()
+
+
+def test_each_alert_of_the_mixin_has_a_counterpart_or_a_reason() -> None:
+    assert [alert for alert, remark in MIXIN_ALERTS.items() if not (counterparts(alert) or remark)] == []

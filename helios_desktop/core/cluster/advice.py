@@ -13,10 +13,10 @@ from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.replication import HIGH_LAG
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 from helios_desktop.core.cluster.rules import RULES, root_cause
-from helios_desktop.core.cluster.state import ClusterState, observers_by_node
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.report import Capabilities, Role
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import explain
@@ -56,8 +56,9 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     }
     values["host"] = _host(state, node)  # a command cannot use the id instead
     arguments = {name: shlex.quote(value) for name, value in values.items() if _is_safe_argument(value)}
-    for observer in state.observers.values():
-        arguments |= observer.capabilities.programs
+    capabilities = _best_capabilities(state, nodes)
+    if (port := values["endpoint"].rpartition(":")[2]).isdecimal():
+        arguments["port"] = port
     arguments["other_id"] = shlex.quote(
         next(filter(_is_safe_argument, _successor_ids(state, nodes)), "OTHER_MEMBER_ID")
     )
@@ -69,7 +70,11 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     if over_ns is None and incident.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
     return [
-        Step(step.what.format_map(words), step.why.format_map(words), _command(step.command, arguments, host))
+        Step(
+            step.what.format_map(words),
+            step.why.format_map(words),
+            _command(step.command, arguments, host, capabilities),
+        )
         for step in found
     ]
 
@@ -113,13 +118,34 @@ def _is_safe_argument(value: str) -> bool:
     return bool(value) and value.isprintable() and not value.startswith("-")
 
 
-def _command(template: str, arguments: Mapping[str, str], host: str) -> str:
+def _best_capabilities(state: ClusterState, nodes: Sequence[str]) -> Capabilities:
+    """Return those of the server that is most likely to carry out a command: a voter that is well."""
+
+    def doubts(observer: ObserverState) -> tuple[object, ...]:
+        member = state.health.members.get(observer.node or "")
+        is_unfit = member is None or member.is_lost or member.role is Role.LEARNER
+        return not observer.capabilities.programs, observer.is_down, is_unfit, observer.node in nodes, observer.name
+
+    best = min(state.observers.values(), key=doubts, default=None)
+    return Capabilities() if best is None else best.capabilities
+
+
+def _program(program: str, template: str) -> str:
+    """Return a program with its options, but without those that the template sets itself."""
+    words = shlex.split(program)
+    return shlex.join(word for word in words if "=" not in word or f" {word.partition('=')[0]}=" not in template)
+
+
+def _command(template: str, arguments: Mapping[str, str], host: str, capabilities: Capabilities) -> str:
     """Fill in a command. If it is for the machine of a member and `host` is known, it runs there with ssh."""
     try:
-        command = template.removeprefix(ON_HOST).format_map(arguments)
-    except KeyError:
+        programs = {name: _program(program, template) for name, program in capabilities.programs.items()}
+        command = template.removeprefix(ON_HOST).format_map({**arguments, **programs})
+    except (KeyError, ValueError):
         return ""
-    if not (host and template.startswith(ON_HOST)):
+    if "{etcdctl}" in template and _is_safe_argument(capabilities.tool_host):
+        host = f"-t {shlex.quote(capabilities.tool_host)}"  # sudo and etcdctl can ask for a password
+    elif not (host and template.startswith(ON_HOST)):
         return command
     if _PLAIN_WORDS.fullmatch(command):
         return f"ssh {host} {command}"

@@ -8,6 +8,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import ClusterHealth, Finding, Health, Reachability, Writes
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.rules.open_files import limit_text
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
@@ -18,6 +19,8 @@ from helios_desktop.core.sources.failures import explain
 
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""
+_FIRST_STATUS_NS: Final = 4 * NS
+"""By then, a request has timed out."""
 _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
     "The proxy hides the member list, so members that are down may be missing: connect to a member instead."
@@ -50,6 +53,10 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
         if one.is_down or one.phase is Phase.REJECTED:
             cause = Cause.STATUS_TIMED_OUT if one.phase is Phase.LIVE else one.cause
             text = str(explain(cause, one.detail.removeprefix(f"{one.name}: "), one.server))
+            # A member that accepts no client can still serve its metrics on another port.
+            latest = one.report.measurements[-1] if one.phase is Phase.LIVE and one.report.measurements else None
+            if latest is not None and (limit := limit_text("It", latest)):
+                text = f"The member accepts no new client. {limit} Find the client that has the most connections."
             names.setdefault(text, []).append(one.name)
     sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
@@ -122,6 +129,18 @@ def _without_logged_problem(facts: Facts) -> tuple[Health, str, str]:
     return Health.UNKNOWN, "No problem in the logs", " ".join([f"{leader} is leader.", *unknown, facts.writes.text])
 
 
+def _doubt_about_clients(evidence: Evidence, node: str) -> str:
+    """Return why a member may serve no client although it takes part in Raft; "" if nothing suggests that."""
+    observer = evidence.observers.get(node)
+    if observer is None or not observer.capabilities.is_own_process:
+        return ""
+    if observer.cause is Cause.NO_RESPONSE:
+        return f"{node} takes part and accepts connections, but does not respond. It may be at its limit of open files."
+    is_first = observer.phase is Phase.CONNECTING and not observer.epoch
+    is_due = is_first and evidence.now_ns - (observer.since_ns or 0) < _FIRST_STATUS_NS
+    return f"Waiting for the first status of {node}." * is_due
+
+
 def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, str]:
     """The cluster is only healthy if that is proved."""
     state, evidence, leadership = facts.state, facts.evidence, facts.leadership
@@ -140,6 +159,8 @@ def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, 
         for node, one in facts.members.items()
         if one.reachability is not Reachability.REACHABLE and not evidence.has_joined(node, _JOINING_NS)
     ]
+    if not unknown and (doubt := max((_doubt_about_clients(evidence, node) for node in facts.members), default="")):
+        return Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}"
     unseen = next((one for one in state.open_incidents if _may_go_on(one, facts)), None)
     if not unknown and unseen is not None:
         return Health.UNKNOWN, "Unknown", f"{leader} Whether this is over is unknown: {unseen.sentence}"

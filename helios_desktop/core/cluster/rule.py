@@ -40,7 +40,7 @@ class Step(NamedTuple):
     a plural, and `{ends}` for the two sides of its links.
     A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
     one of them. `{period}` is the options of journalctl for the time of the incident, `{other_id}` the id of a healthy
-    follower. After `ON_HOST`, a command runs on the member's machine.
+    follower, `{port}` that of `{endpoint}`. After `ON_HOST`, a command runs on the member's machine.
     """
 
     what: str

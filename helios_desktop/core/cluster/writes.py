@@ -48,7 +48,9 @@ _MIN_BACKLOG: Final = 5
 """Fewer entries are only in flight."""
 _MIN_WAITING: Final = 3
 _MOSTLY: Final = 0.5
-SLOW_WAIT_S: Final = 0.5
+_SLOW_WAIT_S: Final = 0.5
+BEYOND_DISTANCE_MS: Final = 500
+"""No distance explains such a round trip. etcd's documentation gives 400 ms for the longest way around the world."""
 SLOW_SYNC_MS: Final = 250.0
 STARVED_MS: Final = 125.0
 
@@ -160,6 +162,13 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     return fmean(totals) / per_s if totals and min(totals) >= _MIN_WAITING and per_s else 0
 
 
+def slow_wait_s(evidence: Evidence) -> float:
+    """Return from which wait on writes are slow. One through a follower needs two of the usual round trips anyway."""
+    known = (one.value for observer in evidence.valid.values() for one in observer.report.round_trips.values())
+    usual_ms = (min(one.ms, one.usual_ms) for one in known)
+    return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
+
+
 def _twice(evidence: Evidence, node: str, field: str) -> bool:
     last = evidence.measurements(node)[-2:]
     return len(last) == 2 and all(getattr(one, field) for one in last)
@@ -177,7 +186,8 @@ def _why_blocked(evidence: Evidence, node: str) -> str:
     blocked_ns = evidence.paced(_BLOCKED_NS)
     if is_reported_stopped(observer):
         return "is stopped"
-    if observer.report.timed_out is not None and evidence.measurements(node):
+    measurements = evidence.measurements(node)
+    if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
         return "does not answer requests"
     if evidence.has_no_leader(node):
         # Waiting is only useful if the end of a normal election would be reported meanwhile.
@@ -351,7 +361,7 @@ def _find_troubled(
     if outages and evidence.now_ns - (outages[-1].ended_ns or evidence.now_ns) < evidence.paced(_REQUEST_TIMEOUT_NS):
         return ()  # what fails now was sent during the outage
     found = tuple(node for node in active if piles_up(evidence, node) or _keeps_failing(evidence, node))
-    return tuple(active) if not found and waiting_s(evidence, active) >= SLOW_WAIT_S else found
+    return tuple(active) if not found and waiting_s(evidence, active) >= slow_wait_s(evidence) else found
 
 
 # --- Time without writes ----------------------------------------------------------------------------------------------

@@ -4,7 +4,9 @@ They are the only input of the fold. A live session produces them and a recordin
 them has to know the difference. They contain the raw text, which is decoded whenever it is needed.
 """
 
+from collections.abc import Mapping
 from enum import StrEnum
+from types import MappingProxyType
 from typing import Annotated, Final
 
 import msgspec
@@ -121,6 +123,18 @@ class Cause(StrEnum):
     INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
 
 
+class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
+    """How the cluster's own command line tool reaches a server, for the commands of advice. It contains no secret.
+
+    options: by their names without dashes. Files are only named
+    host:    where the tool has to run, as a destination for ssh; "" for this machine
+    """
+
+    options: Mapping[str, str] = MappingProxyType({})
+    host: str = ""
+    needs_sudo: bool = False
+
+
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     """The text of a CONNECTION observation.
 
@@ -132,6 +146,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     source:              the name of the source in the registry; "" keeps the known one, which is at first Helios
     node:                the member for which a member list has named this address, until a server has responded there
     slowdown:            the session polls this many times less often than usual. It only counts with a `source`
+    tool:                as of the last connection that worked. It only counts with a `source`
     """
 
     phase: Phase
@@ -144,6 +159,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     source: str = ""
     node: str | None = None
     slowdown: Slowdown = 1
+    tool: ToolAccess | None = None
 
 
 _decode_connection_change = msgspec.json.Decoder(ConnectionChange).decode

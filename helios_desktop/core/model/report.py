@@ -34,6 +34,8 @@ T = TypeVar("T")
 KEPT_STATUSES: Final = 8
 KEPT_MEASUREMENTS: Final = 16
 KEPT_COUNTS: Final = 9
+RESERVED_FILES: Final = 150
+"""etcd keeps so many open files for its data and its peers, so that clients never use up its limit."""
 _TREND_NS: Final = 3_600 * NS
 _TREND_PERIOD_NS: Final = 60 * NS
 _FINE_TREND_NS: Final = 180 * NS
@@ -100,6 +102,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect:            the variant of its protocol, only to be shown
     without_metrics:    what cannot be seen if a member serves no metrics, and what helps; "" if it has none anyway
     programs:           fills the placeholders in the commands of advice, such as `{etcdctl}`
+    tool_host:          the destination for ssh on which `{etcdctl}` has to run; "" for this machine
     """
 
     server: str = "gateway"
@@ -116,6 +119,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect: str = ""
     without_metrics: str = ""
     programs: Mapping[str, str] = MappingProxyType({})
+    tool_host: str = ""
 
 
 class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -283,6 +287,11 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     watch_events: int = 0
     backup_parts: int = 0
 
+    @property
+    def is_at_file_limit(self) -> bool:
+        """Whether it has no files left for new clients. Those that are connected go on."""
+        return self.open_files is not None and 0 < (self.max_open_files or 0) <= self.open_files + RESERVED_FILES
+
 
 class Usage(Struct, frozen=True, gc=False, array_like=True):
     """The revision of a member, and the fields of a `Measurement` that are also needed for longer."""
@@ -295,6 +304,18 @@ class Usage(Struct, frozen=True, gc=False, array_like=True):
     compact_revision: int | None
     watchers: int | None
     memory_bytes: int | None
+
+
+class PeerRoundTrip(Struct, frozen=True, gc=False):
+    """The average round trip to a peer, as a member has measured it.
+
+    before_ms: the value before, about 30 s earlier; 0 if that is unknown
+    usual_ms:  it has been at most this at some time since the member started
+    """
+
+    ms: float
+    before_ms: float
+    usual_ms: float
 
 
 class Certificate(Struct, frozen=True, gc=False):
@@ -373,6 +394,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     contacts:     by peer. A report from before its present role does not count
     measurements: the last `KEPT_MEASUREMENTS` of this process, oldest first; measured: the observation of the last
     trend:        its usage, also before a restart: every 5 s for 3 min, and before that every minute for an hour
+    round_trips:  the latest of this process to each peer, by its `ListedMember.member_id`
     started_ns:   when the process started, with the last observation that showed its uptime
     restart:      the last restart that was seen
     latency:      of its RPCs, as a leader or candidate
@@ -396,6 +418,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     measurements: tuple[Measurement, ...] = ()
     measured: Observation | None = None
     trend: tuple[Usage, ...] = ()
+    round_trips: Mapping[str, Sourced[PeerRoundTrip]] = MappingProxyType({})
     started_ns: Sourced[int] | None = None
     restart: Sourced[Restart] | None = None
     latency: Sourced[Latency] | None = None

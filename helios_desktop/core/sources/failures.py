@@ -25,7 +25,7 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     Cause.TIMEOUT: ("Connection timed out.", "Check the address; a firewall may be dropping packets."),
     Cause.NO_RESPONSE: (
         "Timed out: the {server} accepts connections, but does not respond.",
-        "Check its log: it may be frozen, or wait for a quorum after its start.",
+        "Check its log: it may be frozen, wait for a quorum after its start, or be at its limit of open files.",
     ),
     Cause.TLS: (
         "TLS connection failed.",

@@ -12,6 +12,7 @@ from helios_desktop.core.model.observation import (
     Kind,
     Observation,
     Phase,
+    ToolAccess,
     connection_observation,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -30,6 +31,7 @@ class Member:
 
     commits, applies: whether its indices follow those of the cluster; unapplied: how far behind it applies
     missing_revisions: how much lower its revision is than it should be
+    started_s:        when its process started, in seconds from the beginning
     cut:              the peers to which it has no link
     listed:           the members in its list, if that is not all of them
     measured:         more of its metrics, by their fields in `Measurement`
@@ -57,6 +59,8 @@ class Member:
     size: int = 1_000_000
     used: int = 1_000_000
     is_defragmenting: bool = False
+    version: str = "3.5.30"
+    started_s: int = -3_600
     commit_index: int = 100
     applied_index: int = 100
     measured: dict[str, int] = field(default_factory=dict)
@@ -83,13 +87,15 @@ class PolledCluster(Scene):
             self.connect(name)
         self.run(calm_s)
 
-    def connect(self, name: str, phase: Phase = Phase.LIVE, cause: Cause = Cause.NONE) -> None:
+    def connect(
+        self, name: str, phase: Phase = Phase.LIVE, cause: Cause = Cause.NONE, tool: ToolAccess | None = None
+    ) -> None:
         """Open the next connection to a member, or lose it."""
         address = f"{name}:1"
         self.epochs[address] = self.epochs.get(address, 0) + (phase is Phase.LIVE)
         if name in self.members:
             self.members[name].responds = phase is Phase.LIVE
-        change = ConnectionChange(phase, cause, source="etcd")
+        change = ConnectionChange(phase, cause, source="etcd", tool=tool)
         self.see(connection_observation(address, self.epochs[address], self.now_ns, change))
 
     def change(self, names: str, **fields: object) -> None:
@@ -141,7 +147,7 @@ class PolledCluster(Scene):
             "raftAppliedIndex": str(member.applied_index),
             "isLearner": member.is_learner,
             "errors": member.errors,
-            "version": "3.5.30",
+            "version": member.version,
         }
         self.respond(member.name, STATUS, {"took_ms": member.took_ms, "response": response})
 
@@ -173,7 +179,9 @@ class PolledCluster(Scene):
         values |= {
             name: member.measured[one.field] for name, one in metrics.FIELDS.items() if one.field in member.measured
         }
-        return metrics.Scrape(member.took_ms, values, 2_000 if self._seconds else None, 3_600 + self._seconds)
+        return metrics.Scrape(
+            member.took_ms, values, 2_000 if self._seconds else None, self._seconds - member.started_s
+        )
 
     @property
     def found(self) -> list[tuple[str, str]]:

@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause, Phase, ToolAccess
 from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import three_live
@@ -50,6 +50,28 @@ def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() ->
     state = PolledCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
     assert "--endpoints=10.0.0.2:2379 " in steps_for("starved", ["b"], state)[-1].command
+
+
+def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds() -> None:
+    cluster = PolledCluster(calm_s=1)
+    for name in "abc":
+        cluster.connect(name, tool=ToolAccess({"endpoints": f"https://{name}:1", "cacert": "/my ca.crt", "eval": "x"}))
+    cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(2)
+    command = steps_for("caught_up", ["b"], cluster.state)[0].command
+    assert command == "etcdctl --endpoints=https://c:1 '--cacert=/my ca.crt' member promote 2"
+    assert steps_for("starved", ["b"], cluster.state)[-1].command.startswith(
+        "etcdctl '--cacert=/my ca.crt' --endpoints=b:1 "
+    )
+
+
+def test_etcdctl_runs_on_the_machine_that_has_the_key_and_no_shell_expands_an_address() -> None:
+    cluster = PolledCluster(1, calm_s=1)
+    cluster.connect("a", tool=ToolAccess({"key": "/k"}, "ada@cp1", needs_sudo=True))
+    state = replace(cluster.state, members={"a": replace(cluster.state.members["a"], address="$(x):1")})
+    *ssh, remote = shlex.split(steps_for("starved", ["a"], state)[-1].command)
+    assert ssh == ["ssh", "-t", "ada@cp1"]
+    assert remote.startswith("sudo etcdctl --key=/k --endpoints='$(x):1' ")
 
 
 def test_cause_of_another_version_has_no_advice() -> None:

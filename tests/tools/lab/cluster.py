@@ -121,6 +121,7 @@ class Member:
     def start(self, *flags: str, state: str = "existing") -> None:
         """Start its process."""
         command = [
+            *self.lab.wrapper,
             self.program,
             f"--name={self.name}",
             f"--data-dir={self.data}",
@@ -178,6 +179,8 @@ class Lab:
 
     def __init__(self, folder: Path, http: aiohttp.ClientSession, layout: Layout | None) -> None:
         self.program = find_program("etcd")
+        self.wrapper: Sequence[str] = ()
+        """The command that starts etcd, if it is not started directly."""
         self.flags: Sequence[str] = ()
         self.threads = 1
         self.has_ext4 = False

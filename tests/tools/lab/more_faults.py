@@ -5,13 +5,13 @@ import contextlib
 import os
 import re
 import signal
-from asyncio import StreamReader, StreamWriter, sleep
+from asyncio import sleep
 from collections.abc import AsyncIterator
-from functools import partial
 
 from tests.tools.lab.cluster import Lab, Member, b64
 from tests.tools.lab.declaration import Expected, fault
-from tests.tools.lab.network import BRIDGE, PRIVATE, firewall
+from tests.tools.lab.network import PRIVATE, firewall
+from tests.tools.lab.relay import Relay
 
 
 @contextlib.asynccontextmanager
@@ -38,39 +38,15 @@ async def paused_leader(lab: Lab) -> None:
     await lab.repaired("it continues")
 
 
-class _Relay:
-    """Carries the connections between members, and delays their data. Not every kernel has netem."""
-
-    delay_s = 0.0
-
-    async def serve(self, member: Member, reader: StreamReader, writer: StreamWriter) -> None:
-        with contextlib.suppress(OSError), contextlib.closing(writer):
-            far_reader, far_writer = await asyncio.open_connection(member.ip, 2380)
-            await asyncio.gather(self._copy(reader, far_writer), self._copy(far_reader, writer))
-
-    async def _copy(self, reader: StreamReader, writer: StreamWriter) -> None:
-        loop = asyncio.get_running_loop()
-        due = 0.0
-        with contextlib.closing(writer):
-            while data := await reader.read(65536):
-                due = max(due + 1e-6, loop.time() + self.delay_s)  # in order, also when the delay falls
-                loop.call_at(due, writer.write, data)
-            await sleep(due - loop.time() + 0.01)
-
-
-@fault(Expected(("slow_network",), ("lost_packets",), ("flapping",), within_s=20))
+@fault(Expected(("slow_network",), ("lost_packets", "slow_link"), ("flapping",), within_s=20))
 async def slow_links(lab: Lab) -> None:
-    relay = _Relay()
-    lab.members = [Member(lab, number) for number in (1, 2, 3)]
-    for port, member in enumerate(lab.members, 3000):
-        await asyncio.start_server(partial(relay.serve, member), BRIDGE, port)
-        member.advertised_peer_url = member.peer_url.replace(f"{member.ip}:2380", f"{BRIDGE}:{port}")
+    relay = await Relay.between_new_members(lab)
     await lab.build()
     leader, *_ = await lab.watch()
     lab.begin("all data between members is delayed by 350 ms each way", involved=lab.members)
-    relay.delay_s = 0.35
+    relay.delay_all(0.35)
     await lab.hold(leader)
-    relay.delay_s = 0
+    relay.delay_all(0)
     await lab.repaired("the delay ends")
 
 

@@ -19,6 +19,10 @@ from typing import Final
 from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
+from helios_desktop.core.cluster.advice import steps
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.incident import Incident
 from tests.tools.lab.cluster import Lab, Member
 from tests.tools.lab.machines import LAYOUTS, PASSWORD, Machine, Server
 from tests.tools.lab.network import LAPTOP
@@ -79,6 +83,21 @@ async def power_loss(lab: Lab) -> str:
     return "; ".join([await lose(member) for member in lab.members[:2]])
 
 
+async def advice(lab: Lab) -> str:
+    """The commands with `etcdctl` work on the laptop as they are shown, also the one that names its own endpoint."""
+    state = ClusterState()
+    for observation in (await _connected(lab)).observations():
+        state, _events = fold(state, observation)
+    nodes = ((await lab.leader()).name,)
+    incidents = [Incident(subject="", cause=one, nodes=nodes, since_ns=0, phrases=("", "")) for one in _ADVISED]
+    commands = [step.command for one in incidents for step in steps(one, state, str) if "etcdctl" in step.command]
+    for command in commands:
+        process = lab.spawn(LAPTOP, lab.laptop.as_user(["bash", "-c", command]), "control.log")
+        assert await asyncio.to_thread(process.wait) == 0, f"this fails: {command}"
+    return f"{len(commands)} commands work, such as {commands[-1]}"
+
+
+_ADVISED: Final = ("mixed_versions", "starved")
 _KEPT_FILES: Final = re.compile(
     r"/var/log|/run/sudo|/var/lib/sudo|/run/motd|/run/sshd\.pid|/home/\w+/\.sudo_as_admin"
     r"|/tmp$|/home/me/\.(local|cache|config)"
@@ -262,7 +281,7 @@ PROOFS: Final[dict[str, Callable[[Lab], Awaitable[str]]]] = {
     proof.__name__.replace("_", "-"): proof
     for proof in (
         *(all_members, power_loss, killed_program, calm, etcd_down),
-        *(key_stays, cancelled_question, hostile_member),
+        *(advice, key_stays, cancelled_question, hostile_member),
     )
 }
 

@@ -7,7 +7,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.hindsight import in_hindsight
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
-from helios_desktop.core.cluster.writes import SLOW_WAIT_S, is_behind, is_starved, waiting_s
+from helios_desktop.core.cluster.writes import is_behind, is_starved, slow_wait_s, waiting_s
 from helios_desktop.core.model.formatting import latency_text, two_digits
 
 _FAST_SYNC_MS: Final = 50.0
@@ -16,7 +16,7 @@ _FAST_SYNC_MS: Final = 50.0
 def _find(facts: Facts) -> Iterator[Finding]:
     yield from in_hindsight(facts, "slow_network")
     evidence, nodes = facts.evidence, facts.writes.troubled
-    if len(nodes) < max(2, evidence.quorum) or (wait_s := waiting_s(evidence, nodes)) < SLOW_WAIT_S:
+    if len(nodes) < max(2, evidence.quorum) or (wait_s := waiting_s(evidence, nodes)) < slow_wait_s(evidence):
         return
     # A write waits for the disks, for its turn to be applied, and for a round trip.
     syncs_ms = [one.sync_ms or 0 for node in nodes for one in evidence.measurements(node)[-3:]]

@@ -8,9 +8,10 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, ToolAccess
 from helios_desktop.core.sources.address import Address, AddressError, socket_address, split_location
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error
@@ -159,6 +160,13 @@ class DirectRoute:
             for address in _addresses(member.client_urls)
             if address.is_encrypted is self._address.is_encrypted and (is_local or not address.is_socket)
         ]
+
+    def tool_access(self) -> ToolAccess:
+        """See `Route`."""
+        tls = self._tls
+        return ToolAccess(
+            etcdctl_options(self._address, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
+        )
 
     async def close(self) -> None:
         """Do nothing: the streams belong to the client."""

@@ -1,4 +1,4 @@
-"""Counts the working links between etcd members, from the bytes of their heartbeats. Pure.
+"""Counts the working links between etcd members, from the bytes of their heartbeats, and keeps their round trips. Pure.
 
 Each link has a heartbeat of its own every 5/3 s, whatever Raft does. The metrics count those of all links together.
 `etcd_network_active_peers` is no substitute: it stays the same through a partition.
@@ -9,6 +9,8 @@ from typing import Final
 
 from msgspec import Struct
 
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import PeerRoundTrip, Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.metrics import SENT, Scrape
 
@@ -19,6 +21,11 @@ _JITTER_NS: Final = 3 * NS // 10
 _MAX_INTERVAL_NS: Final = 5 * NS
 """A longer interval says too little about the present."""
 _KEPT_INTERVALS: Final = 6
+_SUCCESSIVE_NS: Final = range(20 * NS, 70 * NS)
+"""Round trips are published every 30 s, by two probers that can fall into different scrapes."""
+_FIRST_SHARE: Final = 1 / 16
+"""The average begins at 0, and each probe adds an eighth. One of the two probers may have had none yet."""
+_ROUNDING_MS: Final = 0.002
 
 
 class LinkBytes(Struct, frozen=True, gc=False):
@@ -53,6 +60,19 @@ def raft_bytes(scrape: Scrape, version: str) -> int:
     beats = (round((scrape.interval_ms or 0) * 1e6) + _JITTER_NS) // _BEAT_NS + 1
     heartbeats = beats * (_beat_bytes(version) or max(_BEAT_BYTES.values()))
     return sum(max(0, sent - heartbeats) for sent in scrape.by_member(SENT).values())
+
+
+def next_round_trip(
+    known: Sourced[PeerRoundTrip] | None, ms: float, observation: Observation
+) -> Sourced[PeerRoundTrip]:
+    """Return what is known after a member has published a round trip. On a link that is cut, it repeats the last."""
+    if known is None:
+        return Sourced(PeerRoundTrip(ms, 0, ms / _FIRST_SHARE), observation)
+    passed_ns = observation.received_ns - known.at_ns
+    if passed_ns < _SUCCESSIVE_NS.start or abs(ms - known.value.ms) <= _ROUNDING_MS:
+        return known
+    before_ms = known.value.ms if passed_ns in _SUCCESSIVE_NS else 0
+    return Sourced(PeerRoundTrip(ms, before_ms, min(ms, known.value.usual_ms)), observation)
 
 
 def _beat_bytes(version: str) -> int:

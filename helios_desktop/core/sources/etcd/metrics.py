@@ -43,7 +43,7 @@ _MESSAGES: Final = 'grpc_server_msg_sent_total{{grpc_method="{}",grpc_service="e
 _COMPACT_REVISION: Final = "etcd_debugging_mvcc_compact_revision"
 FIELDS: Final = {
     "process_resident_memory_bytes": _Field("memory_bytes", is_gauge=True),
-    "process_open_fds": _Field("open_files", is_gauge=True, digits=4),
+    "process_open_fds": _Field("open_files", is_gauge=True, digits=19),
     "process_max_fds": _Field("max_open_files", is_gauge=True, digits=19),
     "etcd_debugging_mvcc_keys_total": _Field("keys", is_gauge=True, digits=4),
     "etcd_debugging_mvcc_watcher_total": _Field("watchers", is_gauge=True),
@@ -215,13 +215,12 @@ def round_trips_ms(scrape: Scrape) -> dict[str, float]:
     """Return the round trips that the member published since the last response, by the hexadecimal id of the peer.
 
     It publishes a moving average of its probes every 30 s. If they fail, it repeats the last one, or 0 if there was
-    none. So only peers from which Raft messages arrived meanwhile are returned.
+    none.
     """
-    received = scrape.by_member(RECEIVED)
     return {
         peer: 1000 * seconds / count
         for peer, count in scrape.by_member(_ROUND_TRIPS).items()
-        if count and received.get(peer) and (seconds := scrape.values.get(f'{_ROUND_TRIP_SECONDS}{{To="{peer}"}}'))
+        if count and (seconds := scrape.values.get(f'{_ROUND_TRIP_SECONDS}{{To="{peer}"}}'))
     }
 
 

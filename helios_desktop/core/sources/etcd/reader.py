@@ -25,7 +25,8 @@ from helios_desktop.core.model.report import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd import metrics
-from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, raft_bytes, with_interval
+from helios_desktop.core.sources.etcd.etcdctl import etcdctl_command
+from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
 from helios_desktop.core.sources.etcd.metrics import Scrape
 from helios_desktop.core.sources.etcd.responses import (
     CERTIFICATE,
@@ -120,6 +121,9 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
         contact_timeout_ns=change.slowdown * CAPABILITIES.contact_timeout_ns,
         slowdown=change.slowdown,
     )
+    if change.tool is not None:
+        programs = {**CAPABILITIES.programs, "etcdctl": etcdctl_command(change.tool)}
+        capabilities = replace(capabilities, programs=programs, tool_host=change.tool.host)
     return Reading(memory, report, capabilities)
 
 
@@ -241,6 +245,17 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
     syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
     round_trips = metrics.round_trips_ms(scrape)
     names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
+    if round_trips:
+        known = {peer: one for peer, one in report.round_trips.items() if peer in names}
+        known |= {
+            peer: next_round_trip(known.get(peer), round_trips[peer], observation)
+            for peer in names
+            if peer in round_trips
+        }
+        report = replace(report, round_trips=known)
+        # Without Raft messages from a peer, a value can be an old one.
+        received = scrape.by_member(metrics.RECEIVED)
+        round_trips = {peer: ms for peer, ms in round_trips.items() if received.get(peer)}
     measurement = Measurement(
         at_ns=at_ns,
         since_ns=since_ns,
@@ -276,7 +291,7 @@ def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation)
             new_uptime_ns=None if started_ns is None else at_ns - started_ns,
         )
         report = replace(report, statuses=(), measurements=(), data_hashes=(), started_ns=None, uptime=None)
-        report = replace(report, restart=Sourced(restart, observation))
+        report = replace(report, round_trips={}, restart=Sourced(restart, observation))
     elif known is not None and started_ns is not None and abs(known.value - started_ns) <= _UPTIME_TOLERANCE_NS:
         started_ns = min(known.value, at_ns)
     if started_ns is None:

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Protocol
 
+from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.responses import Member
 from helios_desktop.core.sources.failures import Failure
@@ -62,6 +63,9 @@ class Route(Protocol):
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return the addresses at which another session may find a member. Its URLs are hostile."""
+
+    def tool_access(self) -> ToolAccess:
+        """Return how `etcdctl` reaches the member in the same way, without a user. A stream must have been opened."""
 
     async def close(self) -> None:
         """Release all that the route holds."""

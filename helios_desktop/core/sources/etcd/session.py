@@ -7,6 +7,7 @@ whether the machine is there. `SessionOptions.slowdown` multiplies both periods.
 import asyncio
 import contextlib
 import logging
+import os
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -22,6 +23,7 @@ from helios_desktop.core.model.observation import (
     Kind,
     Observation,
     Phase,
+    ToolAccess,
     connection_observation,
 )
 from helios_desktop.core.model.report import Role
@@ -29,6 +31,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_desktop.core.sources.etcd.etcdctl import with_login
 from helios_desktop.core.sources.etcd.front import list_of_seen, member_behind, read_from
 from helios_desktop.core.sources.etcd.members import MemberFinder
 from helios_desktop.core.sources.etcd.metrics import Metrics, scrape_of
@@ -120,6 +123,7 @@ class EtcdSession:
         self._has_status = False
         """Whether the last request for a status got a response."""
         self._is_prepared = False
+        self._tool: ToolAccess | None = None
         self._member_id = member_behind(endpoint.address)
         """Of the member that responded last, "" before that."""
         self._is_behind_front = bool(self._member_id)
@@ -280,6 +284,7 @@ class EtcdSession:
                 return
             self._epoch += 1
             self._has_worked = True
+            self._tool = with_login(link.route.tool_access(), self._endpoint.credentials.username, os.environ)
             self._announce(Phase.LIVE)
             self._observe(MEMBER_LIST, members)
             took_ms += self._ms_since(since_ns)
@@ -494,7 +499,14 @@ class EtcdSession:
         _log.log(level, "%s: connection %s (cause: %s) %s", self._name, outcome, failure.cause, failure.detail)
         attempt, node = int(phase is Phase.BACKOFF), None if self._has_worked else self._node
         change = ConnectionChange(
-            phase, failure.cause, failure.detail, attempt=attempt, source="etcd", node=node, slowdown=self._slowdown
+            phase,
+            failure.cause,
+            failure.detail,
+            attempt=attempt,
+            source="etcd",
+            node=node,
+            slowdown=self._slowdown,
+            tool=self._tool,
         )
         self._on_observation(connection_observation(self._name, self._epoch, self._now_ns(), change))
 

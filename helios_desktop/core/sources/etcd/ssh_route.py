@@ -12,9 +12,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, ToolAccess
 from helios_desktop.core.sources.address import Address, AddressError, split_location
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.etcd.ssh_site import Site, visit
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
@@ -107,7 +108,8 @@ class SshRoute:
         self._own: SshMachine | None = None
         """The member's machine, once it has been looked for."""
         self._has_own_worked = False
-        self._has_connected = False
+        self._located: Address | None = None
+        """Where the client port was found last."""
         self._is_down = False
         self._visits: defaultdict[SshMachine, Attempts] = defaultdict(
             lambda: Attempts(has_user=endpoint.ask is not None)
@@ -219,12 +221,12 @@ class SshRoute:
             self._ports.clear()
             raise CallError(self._absence(site, error.failure)) from None
         self._is_down = False
-        self._has_connected = True
+        self._located = address
         return address
 
     def _absence(self, site: Site, failure: Failure) -> Failure:
         """A refusal counts as a stopped member. That is wrong if there never was one at this address."""
-        if failure.cause is not Cause.REFUSED or self._has_connected:
+        if failure.cause is not Cause.REFUSED or self._located is not None:
             return failure
         if not site.is_local:
             detail = f"no login to {self._target}, and {site.machine.name} cannot connect to its port {self.port}"
@@ -324,6 +326,20 @@ class SshRoute:
             return (replace(self._address, path=f"/{target.host_and_port}"),)
         except AddressError:
             return ()
+
+    def tool_access(self) -> ToolAccess:
+        """See `Route`. It runs on the machine, unless the certificates are here. Then the user needs a tunnel."""
+        site, tls, address = self._site, self._endpoint.tls, self._located
+        if site is None or address is None or self._has_own_files:
+            return ToolAccess(
+                etcdctl_options(None, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
+            )
+        found = site.distribution
+        files = ("", "", "") if found is None else (found.ca_file, found.cert_file, found.key_file)
+        address = replace(address, scheme="https") if self.is_encrypted else address
+        login = replace(site.machine.address, host=site.machine.name, path="")
+        host = str(login) if login.port else f"{login.user}@{login.host}".removeprefix("@")
+        return ToolAccess(etcdctl_options(address, *files, skips_verify=tls.skips_verify), host, site.needs_sudo)
 
     async def close(self) -> None:
         """End the logins that no other route uses."""
