@@ -53,16 +53,19 @@ def _first_lead(log: MemberLog) -> float:
 
 
 def _delays(cluster: ClusterLogs) -> _Delays:
-    times: dict[tuple[Says, str, str, int], int | None] = {}
+    times: dict[tuple[Says, str, str, int], int] = {}
+    reused = 0
     for log in cluster.logs.values():
+        highest = 0
         for entry in log.entries:
             if entry.says in _CAUSES or entry.says in {Says.CANDIDATE, Says.LEADER}:
-                key = (entry.says, log.member_id, entry.peer, entry.term)
-                # After a restore, terms are used again. A member also finds the same leader again after a restart.
-                times[key] = entry.at_ns if key not in times else times[key] if entry.says is Says.ELECTED else None
+                times.setdefault((entry.says, log.member_id, entry.peer, entry.term), entry.at_ns)
+                highest = max(highest, entry.term)
+            elif entry.says is Says.RAFT_START and 0 < entry.term < highest:
+                reused = max(reused, highest)  # after a restore, these terms can have two elections
     delays: _Delays = defaultdict(list)
     for (says, receiver, sender, term), at_ns in times.items():
-        if says in _CAUSES and sender != receiver and at_ns is not None:
+        if says in _CAUSES and sender != receiver and term > reused:
             sent_ns = times.get((_CAUSES[says], sender, receiver if says is Says.GOT_VOTE else "", term))
             if sent_ns is not None:
                 delays[sender, receiver].append(at_ns - sent_ns)

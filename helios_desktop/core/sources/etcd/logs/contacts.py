@@ -162,7 +162,7 @@ def _cut_off(past: Past, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
     if heard:
         peer, entry = next(iter(heard.items()))
         text = f"{name} reaches {past.name(peer)}, but has no contact with the leader {leader}."
-        is_probable = gap.until_ns - gap.since_ns < PROBE_NS
+        is_probable = gap.until_ns - since_ns < PROBE_NS
         return _loss("broken_link", name, span, text, [entry, *evidence], is_probable=is_probable)
     failed = {one.peer for one in entries if one.says is Says.PROBE_FAILED and _NO_RESPONSE.search(error_of(one))}
     if failed == {led.leader} and gap.until_ns - gap.since_ns > FIRST_PROBE_NS:

@@ -6,12 +6,14 @@
 
 from collections.abc import Iterator, Sequence
 
+from msgspec.structs import replace
+
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
 from helios_desktop.core.sources.etcd.logs.contacts import contact_faults
-from helios_desktop.core.sources.etcd.logs.entries import Entry, as_id
+from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, as_id
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
-from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, identify, merge_spans
+from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, Span, identify, merge_spans
 from helios_desktop.core.sources.etcd.logs.line import LogFile
 from helios_desktop.core.sources.etcd.logs.reigns import Past
 from helios_desktop.core.sources.etcd.logs.stops import Ending, Stops
@@ -33,6 +35,13 @@ def _history(cluster: ClusterLogs) -> LogHistory:
     steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
     faults = _faults(past, stops, successions)
     outages = [one.outage for one in successions if one.outage is not None]
+    if vague := _merged_times(cluster):
+        faults = [replace(one, is_probable=True) if vague[0] <= one.since_ns <= vague[1] else one for one in faults]
+        outages = [replace(one, is_proved=False) if vague[0] <= one.began_ns[1] <= vague[1] else one for one in outages]
+        cluster.remarks.append(
+            "There are too many elections or restarts to keep each one, so causes and outages are uncertain. "
+            "Open a shorter part of the logs for all details."
+        )
     return LogHistory(
         cluster_id=cluster.cluster_id,
         members=tuple(_members(cluster)),
@@ -41,6 +50,17 @@ def _history(cluster: ClusterLogs) -> LogHistory:
         outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
         remarks=tuple(cluster.remarks),
     )
+
+
+def _merged_times(cluster: ClusterLogs) -> Span | None:
+    """Return the time in which a line stands for several changes of a member, as in a very long log."""
+    entries = (entry for log in cluster.logs.values() for entry in log.entries)
+    lines = [
+        one.line
+        for one in entries
+        if one.line.count > 1 and one.says in {Says.START, Says.LEADER, Says.ELECTED, Says.LOST}
+    ]
+    return (min(line.first_ns for line in lines), max(line.last_ns for line in lines)) if lines else None
 
 
 def _faults(past: Past, stops: Stops, successions: list[Succession]) -> list[LoggedFault]:

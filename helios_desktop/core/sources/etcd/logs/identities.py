@@ -246,12 +246,13 @@ def _by_cluster(parts: list[_Part]) -> dict[str, list[_Part]]:
             homes.update({("", other): cluster_id for other in _mentioned(part.entries)})
             homes.update({(origin, part.member_id): cluster_id for origin in ("own", *_Part(part.file).origins)})
     largest = max(clusters, key=lambda key: sum(len(part.entries) for part in clusters[key]), default="")
+    is_listed = any(entry.says is Says.CONFIG for part in clusters.get(largest, ()) for entry in part.entries)
     for part in parts:
         if not part.cluster_id:
             peers = sorted(_mentioned(part.entries))
             keys = [(origin, part.member_id) for origin in (*_Part(part.file).origins, "own", "")]
             keys += [(origin, peer) for origin in ("own", "") for peer in peers]
-            fallback = "" if peers and as_id(part.member_id) else largest
+            fallback = "" if is_listed and peers and as_id(part.member_id) else largest
             clusters[next((homes[key] for key in keys if key in homes), fallback)].append(part)
     return clusters
 

@@ -111,17 +111,17 @@ class Past:
 
     def _guess_config(self) -> Config:
         """Return the member list before the first one that a log has."""
-        first_ns, first = self._all_configs[0] if self._all_configs else (None, None)
+        entries = [entry for timeline in self.timelines.values() for entry in timeline.log.entries]
+        if not self._all_configs:
+            gone = {entry.peer for entry in entries if entry.says is Says.REMOVED}
+            return Config(frozenset(filter(as_id, self.names)) - gone)
+        first_ns, first = self._all_configs[0]
         runs = [run for timeline in self.timelines.values() for run in timeline.runs]
-        edits = sorted((edit for run in runs for edit in run.edits), key=lambda edit: edit.at_ns)
-        if first is not None and first_ns is not None:
-            nearby = [edit for edit in edits if edit.at_ns <= first_ns + DELAY_NS]
-            added = {edit.peer for edit in nearby if edit.says is Says.ADDED}
-            removed = {edit.peer for edit in nearby if edit.says is Says.REMOVED}
-            return Config((first.voters | removed) - added, first.learners - added)
-        entries = (entry for timeline in self.timelines.values() for entry in timeline.log.entries)
-        gone = {entry.peer for entry in entries if entry.says is Says.REMOVED}
-        return Config(frozenset(filter(as_id, self.names)) - gone)
+        edits = [edit for run in runs for edit in run.edits if edit.at_ns <= first_ns + DELAY_NS]
+        added = {edit.peer for edit in edits if edit.says is Says.ADDED}
+        earlier = {edit.peer for edit in edits if edit.says is Says.REMOVED}
+        earlier |= {one.peer for one in entries if one.says in {Says.ASKED, Says.LOST} and one.at_ns < first_ns}
+        return Config((first.voters | earlier) - added, first.learners - added)
 
     def _reigns(self) -> list[Reign]:
         # After a restore, the terms begin again.

@@ -52,6 +52,11 @@ class Stop:
     evidence: list[Entry]
     run: Run | None = None
 
+    @property
+    def is_orderly(self) -> bool:
+        """Whether it was shut down."""
+        return self.ending in {Ending.SIGNALLED, Ending.SHUT_DOWN, Ending.CLOSED}
+
     def fault(self, past: Past) -> LoggedFault:
         """Return it as a fault."""
         name = past.name(self.member)

@@ -60,6 +60,9 @@ def _outage(past: Past, stops: Stops, old: Reign, stop: Stop | None) -> LoggedOu
         return None
     if not causes and new is None and _goes_on(past, old):
         return None
+    is_orderly = stop is not None and stop.is_orderly and len(losses) < blocking
+    if is_orderly and not is_elected and not any(map(_has_timed_out, old.last_stays)):
+        return None  # a leader hands over before it shuts down
     if losses and (is_elected or not causes):
         # In a larger cluster, the leader can have lost its quorum before it lost this follower.
         timers = past.timers(old.leader)
@@ -101,9 +104,15 @@ def _is_won(old: Reign, new: Reign) -> bool:
 
 def _is_contested(old: Reign, new: Reign) -> bool:
     """Return whether the election was no transfer. Without pre-votes, a mere voter cannot tell."""
-    if old.own is not None or new.own is not None or any(stay.pre_vote for stay in new.stays):
+    if any(stay.pre_vote for stay in new.stays) or any(_has_timed_out(stay) for stay in old.last_stays):
         return True
-    return any(stay.left and stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE} for stay in old.last_stays)
+    if new.own is not None and new.own.run.raft_start is not None and new.own.run.since_ns > old.since_ns:
+        return not any(stay.run is new.own.run for stay in old.stays)  # only a follower can take over
+    return old.own is not None and old.own.left is not None and old.own.handover is None
+
+
+def _has_timed_out(stay: Stay) -> bool:
+    return stay.left is not None and stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
 
 
 def _handover(past: Past, old: Reign, new: Reign) -> Entry | None:
@@ -126,10 +135,13 @@ def _handover(past: Past, old: Reign, new: Reign) -> Entry | None:
 
 def _contact_ended(past: Past, stay: Stay, left: Entry) -> Span:
     low_ns, high_ns = past.timers(stay.member).contact_ended(left.at_ns)
-    slack_ns = past.timelines[stay.member].log.slack_ns
-    if stay.is_begin_seen:
-        low_ns = max(low_ns, stay.since_ns)
-    return low_ns - slack_ns, max(low_ns, high_ns) + slack_ns
+    log = past.timelines[stay.member].log
+    for entry in log.between(max(low_ns, stay.since_ns), left.at_ns):
+        if entry.says in {Says.REFUSED, Says.PRE_VOTE} and entry.peer == stay.leader:
+            # Its leader already campaigns, so it was late to notice. The timers of a frozen member do not run.
+            low_ns = min(low_ns, log.last_written_ns(entry.at_ns))
+    low_ns = max(low_ns, stay.since_ns - (0 if stay.is_begin_seen else 2 * past.timers(stay.member).longest_ns))
+    return low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns
 
 
 def _own_account(past: Past, old: Reign, end_ns: int) -> Iterator[Span]:
@@ -169,20 +181,21 @@ def _losses(past: Past, stops: Stops, old: Reign, last_ns: int, end_ns: int) -> 
         if stay is not None and stay.left is not None:
             if stay.left.at_ns <= end_ns + DELAY_NS:
                 low_ns, high_ns = _contact_ended(past, stay, stay.left)
-                is_timeout = stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
-                is_sudden = not is_timeout and (member == old.leader or _is_deposed(old.own) or _is_deposed(stay))
+                is_informed = member == old.leader or _is_deposed(old.own) or _is_deposed(stay)
+                is_sudden = is_informed and not _has_timed_out(stay)
                 losses.append((low_ns, stay.left.at_ns if is_sudden else high_ns))
-        elif stop := _last_stop(stops, member, old.since_ns if stay is None else stay.since_ns, end_ns):
+        elif stop := _last_stop(past, stops, member, (stay or old).since_ns, last_ns, end_ns):
             # A leader without a log can have ended shortly before, unnoticed.
             doubt_ns = 2 * past.timers(member).longest_ns * (old.own is None and member != old.leader)
             losses.append((stop.ended[0] - doubt_ns, stop.ended[1]))
     return sorted(losses, key=lambda span: span[1])
 
 
-def _last_stop(stops: Stops, member: str, since_ns: int, end_ns: int) -> Stop | None:
+def _last_stop(past: Past, stops: Stops, member: str, since_ns: int, last_ns: int, end_ns: int) -> Stop | None:
     """Return the stop after which the member did not return to the old leader."""
     stop = stops.during(member, since_ns + 1, end_ns)
-    if stop is None or stop.run is not None:
+    timeline = past.timelines.get(member)
+    if stop is None or (timeline is not None and timeline.log.covers(stop.since_ns, last_ns)):
         return stop
     # Without its log, it may have returned after each stop but the last.
-    return stops.during(member, min(end_ns, NEVER - 1) - 8 * DELAY_NS, end_ns)
+    return stops.during(member, max(since_ns + 1, last_ns), end_ns)

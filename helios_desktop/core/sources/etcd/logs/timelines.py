@@ -143,7 +143,7 @@ def read_timeline(log: MemberLog) -> Timeline:
     for first_ns, last_ns in log.covered:
         processes = _processes(list(log.between(first_ns, last_ns)))
         for entries, following in zip(processes, [*processes[1:], None], strict=False):
-            is_start = entries[0].says in {Says.START, Says.RAFT_START}
+            is_start = any(entry.says in {Says.START, Says.RAFT_START} for entry in entries)
             run = Run(entries[0], entries[0].at_ns if is_start else first_ns, is_start, entries[-1])
             written_ns = last_ns if following is None else log.last_written_ns(following[0].at_ns)
             run.last_ns = max(run.last.at_ns, written_ns)
@@ -170,13 +170,14 @@ def _failed_probes(entries: Sequence[Entry]) -> Iterator[Entry]:
 
 def _processes(entries: list[Entry]) -> list[list[Entry]]:
     processes: list[list[Entry]] = []
-    is_starting = False
+    has_run = False
     for entry in entries:
         if entry.line.msg.startswith("server has ") and entry.says is Says.OTHER:
             continue  # the next process writes this before its start line
-        if not processes or entry.says is Says.START or (entry.says is Says.RAFT_START and not is_starting):
+        if not processes or entry.says is Says.START or (entry.says is Says.RAFT_START and has_run):
             processes.append([])
-        is_starting = entry.says is Says.START or (is_starting and entry.says is not Says.RAFT_START)
+            has_run = False
+        has_run = has_run or entry.says in {Says.RAFT_START, Says.ELECTED, Says.LOST, Says.SHUTDOWN}
         processes[-1].append(entry)
     return processes
 
@@ -266,8 +267,8 @@ class _Follower:
         self._is_known = True
         first = first or entry
         term = first.term - (first.says is Says.CANDIDATE) if first.says is not Says.STEPPED_DOWN else entry.term
-        if first.says in {Says.LOST, Says.ELECTED}:  # the log begins between the lines of one change
-            return
+        if first.says in {Says.LOST, Says.ELECTED} or first.at_ns - run.since_ns < NS // 100:
+            return  # the log can begin between the lines of one change
         stay = Stay(self._own, run, term, leader, entry, run.since_ns, is_begin_seen=False)
         self._stays.append(stay)
         run.states[:] = [(run.since_ns, entry, term, leader)]

@@ -10,8 +10,8 @@ from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.entries import Entry, Says
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
-from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past, in_series
-from helios_desktop.core.sources.etcd.logs.stops import Ending, Stop, Stops
+from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past, Reign, in_series
+from helios_desktop.core.sources.etcd.logs.stops import Stop, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, is_split
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run
 
@@ -45,7 +45,7 @@ def election_faults(past: Past, successions: list[Succession], losses: list[Logg
             yield LoggedFault(
                 "leader_change", (), since_ns, new.since_ns, text, lines, False, is_probable, detail=detail
             )
-        elif not lost.overlap(old_name if old_name != new_name else "", since_ns, new.since_ns):
+        elif not lost.overlap("" if _has_lost_quorum(one.old) else old_name, since_ns, new.since_ns):
             evidence += [stay.left for stay in one.old.last_stays if stay.left][:2]
             detail = detail if old_name != new_name else f"{new_name} was elected again"
             text = f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped."
@@ -59,6 +59,12 @@ def election_faults(past: Past, successions: list[Succession], losses: list[Logg
         yield LoggedFault(
             "flapping", (), series[0].since_ns, series[-1].until_ns, text, lines, detail=detail, value=len(series)
         )
+
+
+def _has_lost_quorum(reign: Reign) -> bool:
+    own, following = reign.own, reign.following
+    is_elected_again = following is not None and following.leader == reign.leader
+    return is_elected_again or (own is not None and own.left is not None and own.left.says is Says.STEPPED_DOWN)
 
 
 def restart_faults(past: Past, stops: Stops) -> Iterator[LoggedFault]:
@@ -87,10 +93,7 @@ def restart_faults(past: Past, stops: Stops) -> Iterator[LoggedFault]:
 
 
 def _is_rolling(one: Stop, following: Stop) -> bool:
-    orderly = {Ending.SIGNALLED, Ending.SHUT_DOWN, Ending.CLOSED}
-    are_planned = all(
-        stop.ending in orderly and stop.until_ns - stop.since_ns <= _PLANNED_NS for stop in (one, following)
-    )
+    are_planned = all(stop.is_orderly and stop.until_ns - stop.since_ns <= _PLANNED_NS for stop in (one, following))
     return are_planned and -NS <= following.since_ns - one.until_ns <= _RESTART_PAUSE_NS
 
 
