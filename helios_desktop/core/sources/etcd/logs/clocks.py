@@ -26,7 +26,8 @@ _CAUSES: Final = {Says.VOTE: Says.CANDIDATE, Says.ELECTED: Says.LEADER, Says.GOT
 
 def correct_clocks(cluster: ClusterLogs) -> None:
     """Move the times of all logs to the clock that most members agree with, and add a remark for each that moved."""
-    delays = _delays(cluster)
+    coarse = {member for member, log in cluster.logs.items() if _has_whole_seconds(log)}
+    delays = _delays(cluster, coarse)
     peers: dict[str, set[str]] = defaultdict(set)
     for sender, receiver in delays:
         peers[sender].add(receiver)
@@ -46,13 +47,21 @@ def correct_clocks(cluster: ClusterLogs) -> None:
                 cluster.remarks += _remarks(log, cluster.logs[first])
                 done.add(other)
                 queue.append(other)
+    for member in coarse:
+        cluster.logs[member].slack_ns += NS
+
+
+def _has_whole_seconds(log: MemberLog) -> bool:
+    """Return whether the times of its elections are rounded down, as in the text format of etcd 3.4."""
+    times = [entry.at_ns for entry in log.entries if entry.says in {Says.ELECTED, Says.LOST}]
+    return 4 * sum(at_ns % NS == 0 for at_ns in times) > len(times)
 
 
 def _first_lead(log: MemberLog) -> float:
     return next((entry.term for entry in log.entries if entry.says is Says.LEADER), float("inf"))
 
 
-def _delays(cluster: ClusterLogs) -> _Delays:
+def _delays(cluster: ClusterLogs, coarse: set[str]) -> _Delays:
     times: dict[tuple[Says, str, str, int], int] = {}
     reused = 0
     for log in cluster.logs.values():
@@ -68,7 +77,7 @@ def _delays(cluster: ClusterLogs) -> _Delays:
         if says in _CAUSES and sender != receiver and term > reused:
             sent_ns = times.get((_CAUSES[says], sender, receiver if says is Says.GOT_VOTE else "", term))
             if sent_ns is not None:
-                delays[sender, receiver].append(at_ns - sent_ns)
+                delays[sender, receiver].append(at_ns - sent_ns + NS * (receiver in coarse))
     return delays
 
 
@@ -83,12 +92,13 @@ def _offset(delays: _Delays, one: str, other: str) -> tuple[int, int]:
             usual_ns = (median_low(there) - median_low(back)) // 2
             return usual_ns if abs(usual_ns) > _PROMPT_NS else 0, max(abs(low_ns - usual_ns), abs(high_ns - usual_ns))
         if high_ns - low_ns > 2 * _PROMPT_NS:  # one of them was late, so the smallest correction is the safest
-            return min(low_ns, high_ns, key=abs), _PROMPT_NS
+            zone_ns = round(min(low_ns, high_ns, key=abs) / _ZONE_NS) * _ZONE_NS
+            return zone_ns if low_ns <= zone_ns <= high_ns else min(low_ns, high_ns, key=abs), _PROMPT_NS
         return (low_ns + high_ns) // 2, (high_ns - low_ns) // 2
     sign, shortest_ns = (1, min(there)) if there else (-1, min(back or [0]))
     # A long delay alone proves nothing: the receiver may have been stopped or frozen.
     zones = round(shortest_ns / _ZONE_NS)
-    if zones > 0 and abs(shortest_ns - zones * _ZONE_NS) < NS:
+    if zones > 0 and abs(shortest_ns - zones * _ZONE_NS) < 2 * NS:
         return sign * min(shortest_ns, zones * _ZONE_NS), _PROMPT_NS
     return (sign * shortest_ns, _PROMPT_NS) if shortest_ns < -_ROUNDING_NS else (0, min(abs(shortest_ns), _PROMPT_NS))
 
