@@ -4,6 +4,7 @@ from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from functools import cached_property
 from itertools import pairwise
 from typing import Final, TypeVar
 
@@ -23,7 +24,7 @@ _SIGNS_OF_LIFE: Final = frozenset(
 )
 
 
-@dataclass(slots=True, eq=False)
+@dataclass(eq=False)
 class Reign:
     """One leader in one term. `stays` are those of all members with it, the earliest first.
 
@@ -41,12 +42,12 @@ class Reign:
         """When it is first known to have led."""
         return self.stays[0].since_ns
 
-    @property
+    @cached_property
     def own(self) -> Stay | None:
         """The stay of the leader itself."""
         return next((stay for stay in self.stays if stay.member == self.leader), None)
 
-    @property
+    @cached_property
     def last_stays(self) -> list[Stay]:
         """The last stay of each member."""
         return list({stay.member: stay for stay in self.stays}.values())

@@ -40,7 +40,7 @@ def election_faults(past: Past, successions: list[Succession], losses: list[Logg
         if one.handover is not None:
             is_probable = one.handover.says is Says.VOTE
             text = f"{old_name} {'probably ' * is_probable}handed leadership over to {new_name}."
-            lines = (one.handover.line, evidence[0].line)
+            lines = tuple(entry.line for entry in (one.handover, *evidence))
             since_ns = min(since_ns, one.handover.at_ns)
             yield LoggedFault(
                 "leader_change", (), since_ns, new.since_ns, text, lines, False, is_probable, detail=detail

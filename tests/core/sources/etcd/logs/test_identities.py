@@ -18,7 +18,7 @@ def _assert_same_story(files: Mapping[str, Sequence[bytes]]) -> None:
 
 
 def test_rotated_files_that_overlap_are_one_log() -> None:
-    files = {}
+    files: dict[str, Sequence[bytes]] = {}
     for name, lines in real_lines("stops").items():
         half = len(lines) // 2
         files |= {name: lines[half - 20 :], f"{name}.1": lines[: half + 20], f"copy/{name}": lines}
