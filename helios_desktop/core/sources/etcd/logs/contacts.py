@@ -74,11 +74,13 @@ def _late_leaders(past: Past, timeline: Timeline) -> Iterator[LoggedFault]:
         stay = timeline.stay_at(since_ns + DELAY_NS)
         has_led = stay is None or (stay.leader == stay.member and stay.until_ns > entry.at_ns - NS)
         has_synced = any(one.says is Says.SLOW_SYNC for one in log.between(since_ns, entry.at_ns + NS))
-        if has_led and not has_synced and log.covers(since_ns, entry.at_ns):
+        # Several syncs of less than a second each can take as long, and are not logged.
+        is_probable = late_ns < 3 * NS
+        earlier = log.between(since_ns - 5 * NS, since_ns + DELAY_NS)
+        is_just_slow = is_probable and any(one.says is Says.LATE_HEARTBEAT for one in earlier)
+        if has_led and not has_synced and not is_just_slow and log.covers(since_ns, entry.at_ns):
             until_ns = entry.at_ns
             text = f"{log.name} sent no heartbeat and logged nothing for {duration_text(late_ns)}."
-            # Several syncs of less than a second each can take as long, and are not logged.
-            is_probable = late_ns < 3 * NS
             yield _loss("frozen", log.name, (since_ns, until_ns), text, [entry], is_probable=is_probable)
 
 

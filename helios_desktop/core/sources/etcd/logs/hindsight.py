@@ -5,21 +5,26 @@
 """
 
 from collections.abc import Iterator, Sequence
+from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
 from helios_desktop.core.sources.etcd.logs.contacts import contact_faults
 from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, as_id
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, Span, identify, merge_spans
 from helios_desktop.core.sources.etcd.logs.line import LogFile
-from helios_desktop.core.sources.etcd.logs.reigns import Past
+from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past
 from helios_desktop.core.sources.etcd.logs.stops import Ending, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, find_successions
 from helios_desktop.core.sources.etcd.logs.timelines import Run, Timeline
 from helios_desktop.core.sources.etcd.logs.upkeep import data_faults, election_faults, membership_faults, restart_faults
+
+_SLOWNESS: Final = frozenset({"slow_disk", "disk_hangs", "overload", "long_compaction"})
+_CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
 
 
 def read_history(files: Sequence[LogFile]) -> list[LogHistory]:
@@ -46,10 +51,30 @@ def _history(cluster: ClusterLogs) -> LogHistory:
         cluster_id=cluster.cluster_id,
         members=tuple(_members(cluster)),
         steps=tuple(sorted(steps, key=lambda step: step.at_ns)),
-        faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)),
+        faults=tuple(sorted(_without_symptoms(faults), key=lambda fault: fault.since_ns)),
         outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
         remarks=tuple(cluster.remarks),
     )
+
+
+def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
+    """Yield the faults that are not just what another one looks like."""
+    frozen = FaultTimes(fault for fault in faults if fault.cause == "frozen")
+    failing = FaultTimes(one for one in faults if one.is_lost and one.cause not in {"stopped", "frozen", *_CUT_OFF})
+    for fault in faults:
+        since_ns, until_ns = fault.since_ns, fault.until_ns
+        if fault.cause in _SLOWNESS:
+            # Whatever a process did when it froze takes that long, too.
+            ends = (since_ns, until_ns or max(line.at_ns for line in fault.lines))
+            is_symptom = any(
+                all(frozen.overlap(name, at_ns - 2 * NS, at_ns + 2 * NS) for at_ns in ends) for name in fault.members
+            )
+        else:
+            # A member that cannot start says why, which its peers and its restarts do not.
+            is_vague = fault.cause in {"crash_loop", "data_lost", *_CUT_OFF}
+            is_symptom = is_vague and any(failing.overlap(name, since_ns, until_ns) for name in fault.members)
+        if not is_symptom:
+            yield fault
 
 
 def _merged_times(cluster: ClusterLogs) -> Span | None:

@@ -159,15 +159,15 @@ def _own_account(past: Past, old: Reign, end_ns: int) -> Iterator[Span]:
     low_ns, high_ns = _contact_ended(past, own, own.left)
     if own.left.says is Says.STEPPED_DOWN:
         yield low_ns, high_ns
-    elif _is_deposed(own):
-        yield at_ns - DELAY_NS, at_ns
+    elif is_deposed(own):
+        yield at_ns - DELAY_NS - log.slack_ns, at_ns + log.slack_ns
     elif old.following is not None and old.following.elected is None:
         yield min(low_ns, max(own.since_ns, log.last_written_ns(at_ns))), at_ns  # it may have been frozen
     else:
         yield low_ns, at_ns
 
 
-def _is_deposed(stay: Stay | None) -> bool:
+def is_deposed(stay: Stay | None) -> bool:
     """Return whether a response with a higher term ended the stay, which takes no timeout."""
     return stay is not None and stay.left is not None and "Resp message" in stay.left.line.msg
 
@@ -181,7 +181,7 @@ def _losses(past: Past, stops: Stops, old: Reign, last_ns: int, end_ns: int) -> 
         if stay is not None and stay.left is not None:
             if stay.left.at_ns <= end_ns + DELAY_NS:
                 low_ns, high_ns = _contact_ended(past, stay, stay.left)
-                is_informed = member == old.leader or _is_deposed(old.own) or _is_deposed(stay)
+                is_informed = member == old.leader or is_deposed(old.own) or is_deposed(stay)
                 is_sudden = is_informed and not _has_timed_out(stay)
                 losses.append((low_ns, stay.left.at_ns if is_sudden else high_ns))
         elif stop := _last_stop(past, stops, member, (stay or old).since_ns, last_ns, end_ns):

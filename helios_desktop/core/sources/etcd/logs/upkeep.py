@@ -12,7 +12,7 @@ from helios_desktop.core.sources.etcd.logs.entries import Entry, Says
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
 from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past, Reign, in_series
 from helios_desktop.core.sources.etcd.logs.stops import Stop, Stops
-from helios_desktop.core.sources.etcd.logs.successions import Succession, is_split
+from helios_desktop.core.sources.etcd.logs.successions import Succession, is_deposed, is_split
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run
 
 # The limits are those of the rules with the same names, so that logs and a live recording agree.
@@ -34,7 +34,7 @@ def election_faults(past: Past, successions: list[Succession], losses: list[Logg
         if new is None or new.elected is None or one.stop is not None or (new.own and new.own.run.forced):
             continue
         old_name, new_name = past.name(one.old.leader), past.name(new.leader)
-        since_ns = new.since_ns if outage is None else outage.began_ns[1]
+        since_ns = new.since_ns if outage is None else min(outage.began_ns[1], new.since_ns)
         detail = f"leadership moved from {old_name} to {new_name}"
         evidence = [new.stays[0].first]
         if one.handover is not None:
@@ -49,6 +49,8 @@ def election_faults(past: Past, successions: list[Succession], losses: list[Logg
             evidence += [stay.left for stay in one.old.last_stays if stay.left][:2]
             detail = detail if old_name != new_name else f"{new_name} was elected again"
             text = f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped."
+            if (own := one.old.own) and own.left and is_deposed(own):
+                text = f"{past.name(own.left.peer)} responded with a higher term, which forced an election."
             lines = tuple(entry.line for entry in evidence)
             elections.append(LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail))
     yield from elections

@@ -1,5 +1,6 @@
 """The history in real logs against what was done to the cluster."""
 
+import json
 import random
 from collections import Counter
 from itertools import groupby
@@ -93,6 +94,24 @@ def test_a_minority_cannot_prove_an_outage(name: str) -> None:
     (outage,) = history.outages
     assert not outage.is_proved
     assert contains(outage.began_ns, TRUTHS["split-two-three"].outages[0][0])
+
+
+def test_without_pre_votes_a_member_that_returns_forces_an_election() -> None:
+    history = whole_history("one-way-cut-3.4")  # in the old text format
+    partition, election = _faults(history)
+    assert (partition.cause, partition.members) == ("partitioned", ("n3",))
+    assert election.text == "n3 responded with a higher term, which forced an election."
+    assert contains(history.outages[0].began_ns, "09:34:35.74")
+
+
+def test_a_freeze_during_a_sync_is_no_slow_disk() -> None:
+    files = dict(real_lines("paused-leader"))
+    woke = next(index for index, line in enumerate(files["n1.log"]) if b"T09:16:09" in line)
+    sync = json.loads(files["n1.log"][woke]) | {"msg": "slow fdatasync", "took": "40.01s"}
+    added = json.dumps(sync, separators=(",", ":")).encode() + b"\n"
+    files["n1.log"] = [*files["n1.log"][:woke], added, *files["n1.log"][woke:]]
+    (history,) = histories_of(files)
+    assert [(fault.cause, fault.is_probable) for fault in history.faults] == [("frozen", True)]
 
 
 def test_a_member_whose_log_just_ends_is_not_stopped() -> None:
