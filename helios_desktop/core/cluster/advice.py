@@ -88,7 +88,8 @@ def _templates(rule: Rule, incident: Incident, *, is_over: bool) -> list[Step]:
 
 def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
     """Return the steps for the whole cluster, most useful first."""
-    found = list(_connection_steps(state)) if state.health.level is Health.UNKNOWN else []
+    is_unknown = state.health.level is Health.UNKNOWN
+    found = (_proved_steps(state, time_text) or list(_connection_steps(state))) if is_unknown else []
     if found:
         return found[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
     found += quorum_steps(state)
@@ -183,6 +184,15 @@ def quorum_steps(state: ClusterState) -> Iterator[Step]:
     if votes is not None and 0 < (missing := votes.quorum - votes.left) < len(lost):
         which = " or ".join(lost) if missing == 1 else f"{missing} of {', '.join(lost)}"
         yield Step(f"Bring back {which}.", f"A leader needs {votes.quorum} of {votes.voters} votes.")
+
+
+def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
+    """Return the advice for what a source has proved while no member is known, so that there is no incident."""
+    for observer in () if state.members else state.observers.values():
+        for one in observer.report.conditions:
+            incident = Incident(subject="", cause=one.cause, nodes=one.nodes, since_ns=state.now_ns, phrases=("", ""))
+            return steps(incident, state, time_text)
+    return []
 
 
 def _connection_steps(state: ClusterState) -> Iterator[Step]:

@@ -57,7 +57,7 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
             latest = one.report.measurements[-1] if one.phase is Phase.LIVE and one.report.measurements else None
             if latest is not None and (limit := limit_text("It", latest)):
                 text = f"The member accepts no new client. {limit} Find the client that has the most connections."
-            names.setdefault(text, []).append(one.name)
+            names.setdefault(" ".join(found.text for found in one.report.conditions) or text, []).append(one.name)
     sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
 

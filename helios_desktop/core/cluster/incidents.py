@@ -394,6 +394,9 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
         return not (is_guess and not incident.is_probable and old_rank < _UNEXPLAINED_RANK)
     if _scope(finding.cause) is Scope.EFFECT:
         return False
+    if rank == old_rank < _SERIES_RANK:
+        # An attempt to repair a member can leave it with another reason not to start.
+        return not any(one.cause == incident.cause for one in facts.state.health.findings)
     if incident.is_planned:
         # Planned work that takes too long is not planned any more.
         is_present = any(one.cause == incident.cause for one in facts.state.health.findings)

@@ -37,7 +37,7 @@ _IRREGULAR: Final = {
 _REGULAR: Final = (
     *("arrive", "belong", "claim", "complete", "differ", "disagree", "explain", "fail", "miss", "need", "refuse"),
     *("report", "respond", "use", "wait", "work", "receive", "exist", "expire", "reach"),
-    *("block", "force", "interrupt", "look"),
+    *("block", "force", "interrupt", "look", "lack", "serve"),
 )
 _PAST: Final = _IRREGULAR | {
     verb + ending: verb.removesuffix("e") + "ed"
@@ -92,8 +92,12 @@ def plural(count: int, noun: str) -> str:
 
 
 def in_past_tense(text: str, names: Collection[str] = ()) -> str:
-    """Return what a rule has found, such as `node1 refuses connections.`, in the past tense. `names` stay."""
-    return _VERB.sub(lambda word: word[0] if word[0] in names else _PAST.get(word[0], word[0]), text)
+    """Return what a rule has found, such as `node1 refuses connections.`, in the past tense.
+
+    `names` stay, and so does all from the first quotation on.
+    """
+    own, mark, quoted = text.partition("“")
+    return _VERB.sub(lambda word: word[0] if word[0] in names else _PAST.get(word[0], word[0]), own) + mark + quoted
 
 
 def in_log_terms(text: str) -> str:

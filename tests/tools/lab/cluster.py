@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Coroutine, Iterable, Sequence
-from datetime import datetime
+from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, Final
 
@@ -103,6 +103,19 @@ class Member:
         self.node.path(layout.folder).chmod(0o700)
         if etcdctl := find_program("etcdctl"):
             shell(f"install '{etcdctl}' {self.node.path('/usr/local/bin')}")
+        pod_log = f"/var/log/pods/kube-system_etcd-{self.name}_0/etcd/0.log"
+        self.node.write(pod_log, "", 0o640)
+        self.lab.background(self._copy_log(pod_log))
+
+    async def _copy_log(self, pod_log: str) -> None:
+        """Write its log to the node, as a container runtime does."""
+        with (self.lab.folder / f"{self.name}.log").open("a+") as log:
+            rest = ""
+            while True:
+                *lines, rest = (rest + log.read()).split("\n")
+                now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+                self.node.append(pod_log, "".join(f"{now} stderr F {line}\n" for line in lines))
+                await asyncio.sleep(0.1)
 
     def _listeners(self) -> list[str]:
         loopback = self.url.replace(self.ip, "127.0.0.1")

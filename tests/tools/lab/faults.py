@@ -288,7 +288,7 @@ async def mtu_black_hole(lab: Lab) -> None:
 # Disks
 
 
-async def _supervise(member: Member) -> None:
+async def supervise(member: Member) -> None:
     """Start a member whenever it has ended, as systemd or the kubelet does."""
     while True:
         await sleep(5)
@@ -296,7 +296,7 @@ async def _supervise(member: Member) -> None:
             member.start()
 
 
-@fault(Expected(("crash_loop", "no_space"), GONE, within_s=20))
+@fault(Expected(("crash_loop", "no_space", "full_disk"), GONE, within_s=20))
 async def disk_full(lab: Lab) -> None:
     await lab.build()
     leader, follower, _ = await lab.watch()
@@ -304,7 +304,7 @@ async def disk_full(lab: Lab) -> None:
     lab.begin(f"the file system of the leader {leader} is full", [leader])
     await asyncio.to_thread(shell, f"fallocate -l {shutil.disk_usage(leader.mount).free} {filler}")
     lab.background(lab.load(5, 20_000, lab.fault_s, follower))
-    lab.background(_supervise(leader))
+    lab.background(supervise(leader))
     await lab.hold(follower)
     filler.unlink()
     await lab.repaired("there is space again")
@@ -470,7 +470,11 @@ async def certificates_expire(lab: Lab) -> None:
     await lab.repaired("the files are renewed")
 
 
-@fault(Expected(("certificate",), ("not_ready", "partitioned", "unreachable", "frozen"), ("stopped",)))
+@fault(
+    Expected(
+        ("certificate", "rejected_certificate"), ("not_ready", "partitioned", "unreachable", "frozen"), ("stopped",)
+    )
+)
 async def peer_certificate_wrong(lab: Lab) -> None:
     lab.has_tls = True
     await lab.build()

@@ -138,8 +138,8 @@ async def killed_program(lab: Lab) -> str:
     return "; ".join(results)
 
 
-async def _assert_no_lines(lab: Lab, seconds: float) -> None:
-    await asyncio.sleep(SETTLE_S)
+async def _assert_no_lines(lab: Lab, seconds: float, after_s: float = SETTLE_S) -> None:
+    await asyncio.sleep(after_s)
     before = _log_lines(lab)
     await asyncio.sleep(seconds)
     lines = _log_lines(lab)
@@ -158,18 +158,23 @@ async def calm(lab: Lab) -> str:
 
 
 async def etcd_down(lab: Lab) -> str:
-    """While an etcd is down or frozen, the attempts to reach it add no line to an auth log."""
+    """While an etcd is down or frozen, the attempts to reach it add no line to an auth log. Its log is read rarely."""
     program = await _connected(lab)
     member = lab.members[0]
+    before = member.node.auth_log.read_text().count("USER=root")
     await member.kill()
-    await _assert_no_lines(lab, 30)
+    await _assert_no_lines(lab, 30, after_s=35)
+    readings = member.node.auth_log.read_text().count("USER=root") - before
+    assert 0 < readings <= 3, f"sudo ran {readings} times"
     member.start()
     back_s = await program.hears()
     member.process.send_signal(signal.SIGSTOP)
     await _assert_no_lines(lab, 30)
     member.process.send_signal(signal.SIGCONT)
     await program.hears()
-    return f"no line in 30 s with a killed etcd, nor with a frozen one; it is back {back_s:.1f} s after its start"
+    return (
+        f"its log is read {readings} times; then no line in 30 s, nor while frozen; back {back_s:.1f} s after its start"
+    )
 
 
 def _forms_of_key(pem: bytes) -> list[bytes]:

@@ -80,7 +80,7 @@ def _run_fault(folder: str, name: str, fault_s: str, layout: str) -> None:
         async with asyncio.timeout(MAX_RUN_S + lab.fault_s):
             await FAULTS[name].script(lab)
 
-    run_script(script, Path(folder), LAYOUTS.get(layout))
+    run_script(script, Path(folder), LAYOUTS.get(layout or FAULTS[name].layout))
 
 
 if __name__ == "__main__":

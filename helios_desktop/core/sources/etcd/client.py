@@ -41,10 +41,12 @@ class EtcdClient:
     Its connection stays open, since a TLS handshake costs the member more than all calls of a second.
 
     before_login: is awaited before the password is sent, and prevents that by raising `CallError`
+    on_lost:      is called before a connection that the member has closed is replaced
     """
 
     def __init__(self, endpoint: Endpoint, route: Route) -> None:
         self.before_login: Callable[[], Awaitable[None]] | None = None
+        self.on_lost: Callable[[], None] = lambda: None
         self._endpoint = endpoint
         self._route = route
         self._credentials = endpoint.credentials
@@ -128,6 +130,7 @@ class EtcdClient:
         """
         opening = self._opening
         if opening is not None and opening.done() and not opening.exception() and opening.result().is_lost:
+            self.on_lost()
             await self.close()
         opening = self._opening
         if opening is None:

@@ -2,7 +2,9 @@
 
 import asyncio
 import contextlib
+import socket
 import ssl
+import sys
 import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -10,8 +12,9 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause, ToolAccess
 from helios_desktop.core.sources.address import Address, AddressError, socket_address, split_location
-from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.core.sources.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
+from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog, read_here
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error
@@ -151,6 +154,12 @@ class DirectRoute:
         transport.abort()
         return None if certificate is None else certificate.expires_s
 
+    async def read_log(self, request: LogRequest) -> NodeLog:
+        """See `Route`."""
+        address = self._address
+        is_here = sys.platform == "linux" and address.port in CLIENT_PORTS and _is_this_machine(address)
+        return await read_here(request) if is_here else NodeLog()
+
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return the client URLs of a member. It cannot turn TLS off, and only a local one can name a socket."""
         peers = _addresses(member.peer_urls)
@@ -178,6 +187,18 @@ def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bo
         return True
     peer = transport.get_extra_info("peername")
     return proxy_of(address) is None and peer is not None and Address("http", peer[0], 0).is_loopback
+
+
+def _is_this_machine(address: Address) -> bool:
+    """Return whether the system would send to this IP address from the same one. No packet is sent."""
+    if address.host == "localhost":
+        return True
+    with contextlib.suppress(OSError, UnicodeError):
+        family, *_, target = socket.getaddrinfo(address.host, address.port, flags=socket.AI_NUMERICHOST)[0]
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect(target)
+            return bool(probe.getsockname()[0] == target[0])
+    return False
 
 
 def _addresses(urls: Iterable[str]) -> list[Address]:

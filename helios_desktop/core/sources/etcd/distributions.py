@@ -71,3 +71,12 @@ DISTRIBUTIONS: Final = (
 
 METRICS_PORTS: Final = tuple(dict.fromkeys(port for one in DISTRIBUTIONS for port in one.metrics))
 """To try if the distribution is unknown."""
+
+LOG_UNITS: Final = ("etcd", "k3s", "k0scontroller", "snap.microk8s.daemon-etcd")
+LOG_FILES: Final = (
+    "/var/log/pods/kube-system_etcd-*/etcd/*.log*",
+    "/var/log/pods/openshift-etcd_etcd-*/etcd/*.log*",
+    "/var/log/etcd.log",
+)
+"""The units in the journal and the files that have the log of a member on one of `CLIENT_PORTS`."""
+CLIENT_PORTS: Final = frozenset(one.port for one in DISTRIBUTIONS)

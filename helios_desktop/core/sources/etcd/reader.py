@@ -8,7 +8,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import LAST_TIME_S, MAX_INT64, Uptime
-from helios_desktop.core.model.observation import ConnectionChange, Kind, Observation
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Observation
 from helios_desktop.core.model.report import (
     Capabilities,
     Certificate,
@@ -27,6 +27,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd import metrics
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_command
 from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
+from helios_desktop.core.sources.etcd.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
 from helios_desktop.core.sources.etcd.metrics import Scrape
 from helios_desktop.core.sources.etcd.responses import (
     CERTIFICATE,
@@ -107,6 +108,9 @@ def read(
         found = _read_certificate(memory, report, observation)
     elif observation.source == DATA_HASH:
         found = _read_data_hash(memory, report, observation)
+    elif observation.source == LOG_END:
+        end = parse(LogEnd, observation.text)
+        found = None if end is None else (memory, with_log_end(report, end, observation))
     return Reading(memory, report, is_malformed=True) if found is None else Reading(*found)
 
 
@@ -115,6 +119,8 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
     change = parse(ConnectionChange, observation.text)
     if change is None or not change.source:
         return Reading(memory, report)
+    if report.conditions and change.cause not in {*WITH_LOG, Cause.NONE}:
+        report = replace(report, conditions=())
     capabilities = replace(
         CAPABILITIES,
         status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
@@ -185,7 +191,7 @@ def _read_status(
     response = timed.response
     if response is None:
         return memory, replace(report, timed_out=observation)
-    own_id = response.header.member_id
+    own_id, report = response.header.member_id, replace(report, conditions=()) if report.conditions else report
     if not own_id.strip("0"):
         return None
     if response.is_learner and (latest := _with_latest_list((memory, *others), response.header)):

@@ -6,6 +6,7 @@ from typing import Protocol
 
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog
 from helios_desktop.core.sources.etcd.responses import Member
 from helios_desktop.core.sources.failures import Failure
 
@@ -60,6 +61,9 @@ class Route(Protocol):
 
         If it has expired and is therefore not trusted, return any time in the past.
         """
+
+    async def read_log(self, request: LogRequest) -> NodeLog:
+        """Return the member's log since a time, without secrets; no files if this route has no access to it."""
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return the addresses at which another session may find a member. Its URLs are hostile."""

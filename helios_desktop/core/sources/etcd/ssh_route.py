@@ -14,8 +14,9 @@ from typing import Final
 
 from helios_desktop.core.model.observation import Cause, ToolAccess
 from helios_desktop.core.sources.address import Address, AddressError, split_location
-from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, METRICS_PORTS, MetricsPort
+from helios_desktop.core.sources.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
+from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog, parse_output
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.etcd.ssh_site import Site, visit
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
@@ -314,6 +315,13 @@ class SshRoute:
         if expires_s is None:
             raise CallError(Failure(Cause.TIMEOUT, "the member has not shown its certificate"))
         return expires_s
+
+    async def read_log(self, request: LogRequest) -> NodeLog:
+        """See `Route`."""
+        site = self.prepared_site()
+        if not site.is_local or self.port not in CLIENT_PORTS:
+            return NodeLog()
+        return await parse_output(await site.read_log(request), request)
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return at most one address: the host of its peer URL, since some advertise only loopback to clients."""

@@ -4,6 +4,7 @@ TLS ends on the machine, in `sudo openssl s_client`, so that the key never leave
 their arguments.
 """
 
+import asyncio
 import contextlib
 import ipaddress
 import re
@@ -14,9 +15,10 @@ from typing import Final
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
+from helios_desktop.core.sources.etcd.node_log import READ_TIMEOUT_S, SCRIPT, LogRequest
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.ssh.errors import last_line
-from helios_desktop.core.sources.ssh.machine import SshMachine, session_failure
+from helios_desktop.core.sources.ssh.machine import PasswordNeededError, SshMachine, session_failure
 from helios_desktop.core.sources.ssh.master import Master, NotStartedError, SshChannel
 from helios_desktop.core.sources.tls import Tls
 
@@ -141,9 +143,23 @@ class Site:
             # SSH has identified the machine itself. Which of its addresses the certificate lists does not matter.
             if name := tls.server_name or ("" if self.is_local else address.host):
                 arguments += ["-verify_ip" if _is_ip(name) else "-verify_hostname", name]
+        return await self._open_with_rights(_OPENSSL, *arguments)
+
+    async def read_log(self, request: LogRequest) -> bytes:
+        """Return what `node_log.SCRIPT` prints. It uses sudo only if the certificates need that, and never asks."""
+        try:
+            async with asyncio.timeout(2 * READ_TIMEOUT_S):
+                channel = await self._open_with_rights(SCRIPT, *request.arguments)
+                return await channel.read_bytes(request.total_bytes)
+        except PasswordNeededError:
+            raise CallError(Failure(Cause.SUDO, "it needs another password")) from None
+        except TimeoutError:
+            raise CallError(Failure(Cause.TIMEOUT, f"the log on {self.machine.name}")) from None
+
+    async def _open_with_rights(self, script: str, *arguments: str) -> SshChannel:
         if self.needs_sudo:
-            return await self.machine.open_as_root(self.master, _OPENSSL, *arguments)
-        return await self._open_command(_OPENSSL, *arguments)
+            return await self.machine.open_as_root(self.master, script, *arguments)
+        return await self._open_command(script, *arguments)
 
     async def _open_command(self, script: str, *arguments: str) -> SshChannel:
         try:

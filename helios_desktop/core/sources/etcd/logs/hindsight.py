@@ -2,6 +2,7 @@
 
 `identities` finds out who wrote what, and `clocks` corrects the times. `timelines` reads each member's log alone, and
 `reigns` lays them side by side. The outages follow in `successions`, and the faults in `_faults`.
+`signs` and `alarms` add what single lines show.
 """
 
 from collections.abc import Iterator, Sequence
@@ -11,13 +12,15 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.logs.alarms import find_alarms
 from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
 from helios_desktop.core.sources.etcd.logs.contacts import contact_faults
 from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, as_id
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, Span, identify, merge_spans
-from helios_desktop.core.sources.etcd.logs.line import LogFile
+from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past
+from helios_desktop.core.sources.etcd.logs.signs import MemberLines, find_signs
 from helios_desktop.core.sources.etcd.logs.stops import Ending, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, find_successions
 from helios_desktop.core.sources.etcd.logs.timelines import Run, Timeline
@@ -29,7 +32,16 @@ _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
 
 def read_history(files: Sequence[LogFile]) -> list[LogHistory]:
     """Return the history of each cluster in the files, the one with most evidence first."""
-    return [_history(cluster) for cluster in identify(files)]
+    histories = [_history(cluster) for cluster in identify(files)]
+    return [_with_strays(history, histories) for history in histories]
+
+
+def _with_strays(history: LogHistory, histories: Sequence[LogHistory]) -> LogHistory:
+    """Add why a member does not come back if it was started with another cluster id. Its log is in that history."""
+    names = {member.name for member in history.members if member.covered}
+    faults = (fault for other in histories if other is not history for fault in other.faults)
+    strays = [fault for fault in faults if fault.cause == "wrong_cluster_id" and names.issuperset(fault.members)]
+    return replace(history, faults=tuple(sorted((*history.faults, *strays), key=lambda fault: fault.since_ns)))
 
 
 def _history(cluster: ClusterLogs) -> LogHistory:
@@ -47,6 +59,11 @@ def _history(cluster: ClusterLogs) -> LogHistory:
             "There are too many elections or restarts to keep each one, so causes and outages are uncertain. "
             "Open a shorter part of the logs for all details."
         )
+    members = _member_lines(cluster)
+    faults += find_signs(members, cluster.names)
+    for fault, outage in find_alarms(members):
+        faults.append(fault)
+        outages.append(outage)
     return LogHistory(
         cluster_id=cluster.cluster_id,
         members=tuple(_members(cluster)),
@@ -93,6 +110,15 @@ def _faults(past: Past, stops: Stops, successions: list[Succession]) -> list[Log
     faults += contact_faults(past, successions, faults)
     faults += election_faults(past, successions, faults)
     return [*faults, *restart_faults(past, stops), *membership_faults(past), *data_faults(past)]
+
+
+def _member_lines(cluster: ClusterLogs) -> list[MemberLines]:
+    """Return the lines per name. A member that replaced another ends the faults of that one."""
+    lines: dict[str, list[LogLine]] = {}
+    for log in cluster.logs.values():
+        lines.setdefault(log.name, []).extend(log.lines)
+    end_ns = max(log.covered[-1][1] for log in cluster.logs.values())
+    return [MemberLines(name, sorted(own, key=lambda line: line.at_ns), end_ns) for name, own in lines.items() if own]
 
 
 def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:

@@ -1,0 +1,22 @@
+"""The log of a member says that it has not joined since its start, and that its peers have another cluster ID."""
+
+from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.cluster.start_failures import ADD_AGAIN, BACK_UP, REMOVE, cannot_run
+
+RULE = cannot_run(
+    "wrong_cluster_id",
+    "Wrong cluster ID",
+    "another cluster's ID",
+    why="the data folder of {who} belongs to another cluster, so that the peers ignore all messages",
+    advice=(
+        Step(
+            "Find out which members have the data that you need.",
+            "A restore or a start as a new cluster changes the ID. Go on only if {node} is the one that is wrong.",
+            "{etcdctl} --endpoints=MEMBER endpoint status -w fields",
+        ),
+        BACK_UP,
+        REMOVE,
+        *ADD_AGAIN,
+    ),
+    review=Step("Check that {node} is set to --initial-cluster-state=existing,", "so that it never begins a cluster."),
+)

@@ -1,0 +1,64 @@
+"""What is observed of the log of a member that sends no status, and what that proves. Pure."""
+
+from collections.abc import Iterable
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.observation import Cause, Observation
+from helios_desktop.core.model.report import MemberReport, ProvedCondition, safe_name
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
+from helios_desktop.core.sources.etcd.logs.redaction import scrubbed
+from helios_desktop.core.sources.etcd.logs.starts import STARTING, find_failure, last_failure
+
+LOG_END: Final = "end of the log"
+"""The source of the observation."""
+WITH_LOG: Final = frozenset({Cause.REFUSED, Cause.NO_RESPONSE, Cause.STATUS_TIMED_OUT, Cause.UNREACHABLE})
+"""With another failure, such as one of SSH, the member may run again by now."""
+_OLD_S: Final = 600
+"""A supervisor starts a process again within this time. After that, its log may be in another place by now."""
+
+
+class LogEnd(Struct, frozen=True, gc=False, omit_defaults=True):
+    """The lines that show why the last process of a member has failed; none if there are no such lines.
+
+    age_s: since the last line of that process
+    """
+
+    lines: Annotated[tuple[LogLine, ...], Meta(max_length=8)] = ()
+    age_s: int = 0
+
+
+def log_end_of(files: Iterable[LogFile], now_ns: int, name: str) -> LogEnd:
+    """Return what matters of the logs of a machine. `name` is that of the member, "" if it is unknown."""
+    failure, process = last_failure(sorted((line for one in files for line in one.lines), key=lambda one: one.at_ns))
+    if failure is None:
+        return LogEnd()
+    kept = list(failure.lines)
+    if process[0].msg == STARTING:
+        logged = process[0].fields.get("name", "")
+        if name and logged != scrubbed(name):
+            return LogEnd()  # another member runs on the same machine, or the address is that of a tunnel
+        kept.append(replace(process[0], fields={"name": logged}))
+    lines = tuple(replace(line, number=0) for line in sorted(kept, key=lambda one: (one.at_ns, one.msg != STARTING)))
+    return LogEnd(lines, max(0, (now_ns - process[-1].at_ns) // NS))
+
+
+def with_log_end(report: MemberReport, end: LogEnd, observation: Observation) -> MemberReport:
+    """Return the report with the condition that the lines prove."""
+    failure = find_failure(end.lines) if end.lines else None
+    if failure is None:
+        return replace(report, conditions=()) if report.conditions else report
+    node = report.node or safe_name(str(end.lines[0].fields.get("name") or "etcd"))
+    condition = ProvedCondition(
+        cause=failure.cause,
+        nodes=(node,),
+        text=failure.text(node),
+        evidence=(observation,),
+        since_ns=None if report.status is None else report.status.at_ns,
+        is_probable=failure.is_probable or (report.status is None and end.age_s > _OLD_S),
+        detail=failure.quote,
+    )
+    return replace(report, conditions=(condition,))

@@ -1,0 +1,57 @@
+"""The script that reads the log on a member's machine."""
+
+import gzip
+import sys
+import time
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd import node_log
+from helios_desktop.core.sources.etcd.node_log import SCRIPT, LogRequest, parse_output, read_here
+from tests.core.sources.etcd.logs.said import ZERO_NS, fatal, text_of
+
+pytestmark = pytest.mark.skipif(sys.platform != "linux", reason="members run on Linux")
+
+
+@pytest.fixture
+def pod(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.setattr(node_log, "LOG_FILES", (f"{tmp_path}/*.log*",))
+    monkeypatch.setattr(node_log, "LOG_UNITS", ("no-such-unit",))
+    return tmp_path
+
+
+def ago(age_s: float, error: str) -> str:
+    return text_of([fatal(time.time() - ZERO_NS / NS - age_s, error)])
+
+
+async def errors(request: LogRequest) -> set[object]:
+    return {line.fields["error"] for file in (await read_here(request)).files for line in file.lines}
+
+
+async def test_lines_since_a_time_are_read_from_all_files(pod: Path) -> None:
+    (pod / "0.log.1.gz").write_bytes(gzip.compress((ago(9000, "old") + ago(60, "rotated")).encode()))
+    (pod / "0.log").write_text(ago(0, "new"))
+    assert await errors(LogRequest(3600, 10_000)) == {"rotated", "new"}
+
+
+async def test_only_the_end_of_a_large_file_is_read(pod: Path) -> None:
+    (pod / "0.log").write_text(ago(0, "first") + "x\n" * 10_000 + ago(0, "last"))
+    assert await errors(LogRequest(3600, 10_000)) == {"last"}
+
+
+async def test_name_of_a_file_is_no_command(pod: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(pod)
+    (pod / "$(touch${IFS}ran);`touch${IFS}ran`.log").write_text(ago(0, "odd"))
+    assert await errors(LogRequest(3600, 10_000)) == {"odd"}
+    assert not (pod / "ran").exists()
+
+
+@pytest.mark.parametrize("output", [b"", b"Welcome", b"9" * 5000, b"1\n==> \xff <==\n{"])
+async def test_odd_output_has_no_lines(output: bytes) -> None:
+    assert not (await parse_output(output, LogRequest(1, 1))).files
+
+
+def test_script_can_pass_through_any_login_shell() -> None:
+    assert set(SCRIPT).isdisjoint("!\\\n")
