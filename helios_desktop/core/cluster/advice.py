@@ -21,7 +21,7 @@ from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import explain
 
-MAX_STEPS: Final = 5
+MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS
 _PLAIN_WORDS: Final = re.compile(r"[\w ./=,-]+")
 TimeText = Callable[[int], str]

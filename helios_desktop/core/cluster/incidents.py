@@ -157,6 +157,9 @@ class _Grouping:
         if scope is Scope.CONDITION:
             unexplained = (one for one in self.incidents if _scope(one.cause) is Scope.EFFECT)
             same = next((one for one in candidates if one.cause == finding.cause), None)
+            if topic := RULES[finding.cause].topic:
+                alike = (one for one in self.incidents if one.cause in RULES and RULES[one.cause].topic == topic)
+                same = next(alike, same)
             return same or (next(unexplained, None) if RULES[finding.cause].disturbs else None)
         if scope is Scope.EFFECT or not node:
             return next((one for one in candidates if self._explains(one, finding)), None)

@@ -103,6 +103,7 @@ class Rule:
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
     advice_by_clue: what to do instead of `advice`, by the suffix of the kind of the last of its clues that has an entry
+    topic:      conditions with the same one share an open incident, whose cause is that of the lowest rank
     leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
     doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
     graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
@@ -130,6 +131,7 @@ class Rule:
     advice: Sequence[Step]
     review: Sequence[Step] | None
     advice_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
+    topic: str = ""
     leads_to: Sequence[str] = ()
     doubt: str = ""
     graphs: Sequence[Graph | str] = ()

@@ -1,7 +1,7 @@
 """Whether the database runs out of space, what fills it, and what helps against that.
 
-One lack of space is one incident: that of `key_flood`, `no_compaction`, `filling_up` or `low_space`, whichever fits
-when it begins. The databases of all members are about as large, so only the fullest one is looked at.
+One lack of space is one incident, whose cause is `key_flood` or `no_compaction` as soon as that is known, or else
+`low_space` or `filling_up`. The databases of all members are about as large, so only the fullest one counts.
 """
 
 from collections.abc import Iterator
@@ -33,13 +33,14 @@ _MAX_FORECAST_NS: Final = 60 * _DAY_NS
 _ENOUGH_SPACE: Final = 0.75
 """Below this share, it is no longer nearly full."""
 _URGENT_PERCENT: Final = 95
-_CAUSES: Final = ("key_flood", "no_compaction", "filling_up", "low_space")
+_ROOT_CAUSES: Final = ("key_flood", "no_compaction")
+_CAUSES: Final = (*_ROOT_CAUSES, "low_space", "filling_up")
 
 _BACK_UP: Final = Step("Back up the data.", command="{etcdctl} snapshot save backup.db")
 _COMPACT: Final = Step(
     "Compact the history, up to the revision in the status.",
     "That deletes the old versions of all keys for good.",
-    "{etcdctl} compact --physical REVISION",
+    "{etcdctl} --command-timeout=5m compact --physical REVISION",
 )
 _DEFRAGMENT: Final = Step(
     "Then defragment one member after the other, the leader last.",
@@ -49,11 +50,12 @@ _DEFRAGMENT: Final = Step(
 FREE_SPACE: Final = (_BACK_UP, _COMPACT, _DEFRAGMENT)
 COUNT_KEYS: Final = Step(
     "Find the prefix with the most keys, and stop the client that creates them.",
-    "A compaction does not remove keys that still exist.",
-    "{etcdctl} get '' --prefix --keys-only | grep . | cut -d/ -f1-3 | uniq -c | sort -rn | head",
+    "A compaction does not remove keys that still exist. This command reads all keys, so send it to a follower.",
+    "{etcdctl} --endpoints=MEMBER --command-timeout=5m get --from-key / --keys-only"
+    " | grep . | sed -E 's,/[^/]*$|[0-9]+$,,' | cut -d/ -f1-3 | sort | uniq -c | sort -rn | head",
 )
 COMPACT_REGULARLY: Final = Step(
-    "Turn on automatic compaction on all members, or let it keep less.",
+    "Check when it was last compacted. Turn on automatic compaction on all members, or let it keep less.",
     "That is --auto-compaction-retention=1h. In Kubernetes the API server compacts: check --etcd-compaction-interval.",
     ON_HOST + "journalctl -u {unit} -g 'finished scheduled compaction' -n 3",
 )
@@ -120,15 +122,26 @@ def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
         found = _forecast(report, span_ns)
         if found is None or found.left_ns > margin * horizon_ns:
             continue
-        first, last, _per_ns = found.rise
-        content = _growth_content(first, last)
-        if is_open or last.compact_revision == 0 or (content is not None and content.kind == KEYS):
-            return found
-        # The next compaction may undo it. It probably does if the file has been this full before, or if it is due.
-        is_new_peak = (last.size_bytes or 0) > (first.size_bytes or 0)
-        if is_new_peak and (span_ns == _LONG_NS or found.left_ns <= min(_HORIZONS_NS.values())):
+        if is_open or not _may_be_undone(report, found, span_ns):
             return found
     return None
+
+
+def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> bool:
+    """Return whether the next compactions may end a growth in time."""
+    first, last, _per_ns = forecast.rise
+    content = _rise_content(report, forecast.rise)
+    if last.compact_revision == 0 or (content is not None and content.kind == KEYS and not content.is_probable):
+        return False
+    if (last.size_bytes or 0) <= (first.size_bytes or 0):
+        return True  # it has been this full before
+    if span_ns < _LONG_NS and forecast.left_ns > min(_HORIZONS_NS.values()):
+        return True
+    if last.compact_revision == first.compact_revision:
+        return False
+    # If writes become more, the history grows for as long as it is kept.
+    earlier = [one for one in report.trend if one.at_ns <= first.at_ns]
+    return steady_rise(earlier, lambda one: one.used_bytes, span_ns) is None
 
 
 def _left_text(left_ns: int) -> str:
@@ -145,6 +158,12 @@ def forecast_text(report: MemberReport) -> str:
     return "" if found is None or found.left_ns >= _MAX_FORECAST_NS else _left_text(found.left_ns)
 
 
+def _rise_content(report: MemberReport, rise: Rise) -> Content | None:
+    """Return what was added after the first third of a rise, in which a client may have created its keys."""
+    since_ns = (2 * rise.first.at_ns + rise.last.at_ns) // 3
+    return _growth_content(next(one for one in report.trend if one.at_ns >= since_ns), rise.last)
+
+
 def _growth_content(first: Usage, last: Usage) -> Content | None:
     """Return what was added between two samples. Only counts are known, and a few values can be very large."""
     if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
@@ -157,8 +176,10 @@ def _growth_content(first: Usage, last: Usage) -> Content | None:
     within = f"Within {rough_age_text(last.at_ns - first.at_ns)}"
     if keys >= writes / 3 or (is_history_short and keys >= max(writes, first.keys) / 100):
         text = f"{within}, the number of keys rose from {count_text(first.keys)} to {count_text(last.keys)}."
-        return Content(KEYS, text, "key_flood", is_probable=keys < writes / 2 and not is_history_short)
-    if keys <= writes / 100 and not was_compacted:
+        growth = (last.used_bytes or 0) / (first.used_bytes or 1) - 1
+        is_in_step = keys >= first.keys * growth / 2
+        return Content(KEYS, text, "key_flood", is_probable=keys < writes / 2 and not (is_history_short and is_in_step))
+    if keys <= writes / 50 and not was_compacted:
         when = "in that time" if last.compact_revision else "then or before"
         text = f"{within}, {count_text(writes, 'write')} added old versions, but hardly any keys."
         return Content(HISTORY, f"{text} There was no compaction {when}.", "no_compaction")
@@ -200,7 +221,7 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
     share, node = fullest(facts)
     cause = next((one.cause for one in facts.state.open_incidents if one.cause in _CAUSES), "")
-    if not node or cause not in ("", rule):
+    if not node or (cause in _ROOT_CAUSES and cause != rule):
         return
     report = facts.evidence.observers[node].report
     is_nearly_full = share >= (_ENOUGH_SPACE if cause else NEARLY_FULL)
@@ -210,8 +231,9 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     # A database that gets full has not recovered, so an open incident stays. After a repair, the sizes can be old.
     if not cause and (find_alarm(facts, "no_space") or facts.incident(cause="no_space")):
         return
-    content = find_content(report) if threat is None else _growth_content(threat.rise.first, threat.rise.last)
-    if rule != (cause or (content and content.cause) or ("low_space" if is_nearly_full else "filling_up")):
+    content = find_content(report) if threat is None else _rise_content(report, threat.rise)
+    effect = "low_space" if share >= NEARLY_FULL or cause == "low_space" else "filling_up"
+    if cause not in _ROOT_CAUSES and rule != ((content and content.cause) or effect):
         return
     latest, percent = report.measurements[-1], round(100 * share)
     sizes = size_text(latest.size_bytes or 0, latest.quota_bytes)

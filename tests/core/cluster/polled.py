@@ -126,6 +126,12 @@ class PolledCluster(Scene):
             self.now_ns += NS // 2
             self.tick()
 
+    def hurry(self, seconds: int) -> None:
+        """Let that time pass, with responses only in its last two seconds. That is faster than `run`."""
+        self.now_ns += (seconds - 2) * NS
+        self.load.index += (seconds - 2) * self.load.per_second
+        self.run(2)
+
     def _respond_status(self, member: Member) -> None:
         if member.commits:
             member.commit_index = self.load.index

@@ -13,6 +13,7 @@ RULE = Rule(
     name="filling_up",
     condition=partial(find_lack_of_space, rule="filling_up"),
     scope=Scope.CONDITION,
+    topic="space",
     rank=63,
     reads="the size, the size in use and the quota of the database",
     mixin_alerts=("etcdExcessiveDatabaseGrowth",),
@@ -24,8 +25,8 @@ RULE = Rule(
     ends="It no longer ran out of space",
     advice=(
         COUNT_KEYS._replace(
-            what="Find out what grows: the keys under one prefix, their values, or the history.",
-            why="If it is keys or values, stop the client that writes them. The next steps only free the history.",
+            what="Find out whether keys, their values or the history grow, and stop a client that writes too much.",
+            why="This command reads all keys, so send it to a follower. The next steps only free the history.",
         ),
         *FREE_SPACE,
         Step("If the data needs that much space, raise --quota-backend-bytes on all members."),

@@ -12,6 +12,7 @@ RULE = Rule(
     name="key_flood",
     condition=partial(find_lack_of_space, rule="key_flood"),
     scope=Scope.CONDITION,
+    topic="space",
     rank=61,
     reads="the sizes and the quota of the database, the number of keys, the revision and that of the last compaction",
     mixin_alerts=("etcdExcessiveDatabaseGrowth",),

@@ -4,7 +4,8 @@ It has sent at least 100 MB in large responses within 30 s, and its writes are s
 database, and its memory has doubled or is far above what the database needs. Backups and watch events do not count.
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
@@ -18,7 +19,7 @@ from helios_desktop.core.model.timestamps import NS
 
 _LARGE_BYTES: Final = 64_000
 """Of the average response, which includes all small ones."""
-_HEAVY_BYTES_PER_S: Final = 5 * MB
+_HEAVY_PER_S: Final = 5 * MB
 _MIN_BYTES: Final = 100 * MB
 _MIN_MEMORY: Final = 200 * MB
 _BACKUP_PART_BYTES: Final = 33_000
@@ -27,18 +28,23 @@ _BEFORE_NS: Final = 180 * NS
 """The usual memory is the lowest in this time."""
 
 
-def _read_bytes(one: Measurement) -> int:
-    """Return what it sent for reads, at least. An event can also have the previous value of its key."""
-    event_bytes = 2 * one.put_bytes // one.puts + 100 if one.puts else 0
-    other_bytes = max(one.watch_events, one.watch_responses) * event_bytes + one.backup_parts * _BACKUP_PART_BYTES
-    # Without writes, watchers only get events if they catch up, and the size of these is unknown.
-    is_known = one.reads and (one.puts or not one.watch_events)
-    return max(0, one.client_bytes - other_bytes) if is_known else 0
+def _large_reads(measurements: Sequence[Measurement]) -> tuple[list[Measurement], int, int]:
+    """Return the measurements with large reads, the bytes that were sent for them at least, and their number.
 
+    A response is counted when it is ready, which can be seconds before its bytes are.
+    """
+    if sum(one.client_bytes for one in measurements) < _MIN_BYTES:
+        return [], 0, 0
+    # An event can also have the previous value of its key.
+    event_bytes = 2 * max((one.put_bytes // one.puts for one in measurements if one.puts), default=MB) + 100
 
-def _is_heavy(one: Measurement) -> bool:
-    least = max(_HEAVY_BYTES_PER_S * (one.at_ns - (one.since_ns or 0)) // NS, _LARGE_BYTES * one.reads, 1)
-    return one.client_bytes >= least and _read_bytes(one) >= least
+    def read_bytes(one: Measurement) -> int:
+        return one.client_bytes - one.watch_events * event_bytes - one.backup_parts * _BACKUP_PART_BYTES
+
+    heavy = [one for one in measurements if read_bytes(one) * NS > _HEAVY_PER_S * (one.at_ns - (one.since_ns or 0))]
+    read = min(sum(map(read_bytes, heavy)), sum(map(read_bytes, measurements)))
+    reads = sum(one.reads for one, after in pairwise((*measurements, None)) if one in heavy or after in heavy)
+    return (heavy, read, reads) if reads and read >= max(_MIN_BYTES, _LARGE_BYTES * reads) else ([], 0, 0)
 
 
 def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
@@ -52,26 +58,28 @@ def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.observers.items():
         report = observer.report
-        heavy = [one for one in report.measurements if _is_heavy(one)]
-        read = sum(map(_read_bytes, heavy))
-        if read < _MIN_BYTES or report.measurements[-1].at_ns - heavy[-1].at_ns >= _LINGERS_NS:
+        heavy, read, reads = _large_reads(report.measurements)
+        if not heavy or report.measurements[-1].at_ns - heavy[-1].at_ns >= _LINGERS_NS:
             continue
         since_ns, used = start_ns(heavy), heavy[-1].used_bytes or read
         usual, peak = _memory(report, since_ns)
         has_grown = peak - usual >= max(usual, _MIN_MEMORY)
         is_repeated = read >= 3 * used
-        is_slow = facts.writes.writes is not Writes.WORKING and node in facts.writes.troubled
-        is_current = bool(facts.evidence.measurements(node))
+        has_slow_disk = any(kind.slow for one in report.measurements[-3:] for kind in one.writes)
+        is_slow = facts.writes.writes is Writes.SLOW and node in facts.writes.troubled and not has_slow_disk
+        is_current = bool(facts.evidence.measurements(node)) and not facts.members[node].is_lost
         if is_current:
             # If the reads began before the monitor, the usual memory is unknown.
             is_swollen = has_grown or (read >= 10 * used and peak >= 2 * _MIN_MEMORY + 4 * used)
             is_found = is_slow or (is_repeated and (is_swollen or facts.incident(node, "large_reads") is not None))
+            # They explain a lack of processor time, but no slow disk, which must not be hidden.
+            is_found &= facts.incident(node, "slow_disk") is None
         else:
             is_found = has_grown and facts.members[node].is_lost and facts.incident(node, "stopped") is not None
         if not is_found:
             continue
-        reads = count_text(sum(one.reads for one in heavy), "read")
-        text = f"{node} sent {size_text(read)} for {reads} within {age_text(heavy[-1].at_ns - since_ns)}."
+        within = age_text(max(NS, heavy[-1].at_ns - since_ns))
+        text = f"{node} sent {size_text(read)} for {count_text(reads, 'read')} within {within}."
         clues = [Clue(kind="large_reads", node=node, text=text, message=report.measured, value=read)]
         if peak:
             memory = f"rose from {size_text(usual)} to" if has_grown else "reached"
@@ -108,7 +116,7 @@ _PAGE: Final = Step(
 RULE = Rule(
     name="large_reads",
     condition=_find,
-    rank=35,
+    rank=25,
     reads="the bytes, reads, watch events and backups that each member sends, its memory, and whether writes are slow",
     label="Large reads",
     active="large reads are {probably}straining {nodes}",

@@ -19,6 +19,7 @@ RULE = Rule(
     reads="the size of each database, its growth, and its quota",
     mixin_alerts=("etcdDatabaseQuotaLowSpace",),
     scope=Scope.CONDITION,
+    topic="space",
     rank=62,
     label="Nearly full",
     active="the database is nearly full",

@@ -20,6 +20,7 @@ RULE = Rule(
     name="no_compaction",
     condition=partial(find_lack_of_space, rule="no_compaction"),
     scope=Scope.CONDITION,
+    topic="space",
     rank=61,
     reads="the sizes and the quota of the database, the number of keys, the revision and that of the last compaction",
     mixin_alerts=("etcdExcessiveDatabaseGrowth",),

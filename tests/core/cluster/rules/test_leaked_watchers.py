@@ -12,7 +12,8 @@ def watch(cluster: PolledCluster, names: str, watchers: int, seconds: int) -> No
 def test_slow_leak_of_watchers_is_found_and_ends_with_its_client() -> None:
     cluster = PolledCluster(1, calm_s=0)
     for minute in range(47):
-        watch(cluster, "a", 30_000 + 60 * minute, 60)
+        watch(cluster, "a", 30_000 + 60 * minute, 0)
+        cluster.hurry(60)
     assert cluster.story == [("leaked_watchers", "a", False)]
     watch(cluster, "a", 12_000, 20)
     assert cluster.story == [("leaked_watchers", "a", True)]

@@ -7,11 +7,11 @@ from tests.core.cluster.polled import QUOTA, PolledCluster
 
 def test_nearly_full_database_has_a_forecast_and_does_not_flap() -> None:
     cluster = PolledCluster(1, calm_s=0)
-    for minute in range(16):
+    for minute in range(17):
         cluster.change("a", used=1_400_000_000 + minute * 1_000_000, size=1_590_000_000)
-        cluster.run(60)
+        cluster.hurry(60)
     assert cluster.state.health.level is Health.HEALTHY
-    cluster.change("a", used=1_416_000_000, size=1_610_000_000)
+    cluster.change("a", used=1_417_000_000, size=1_610_000_000)
     cluster.run(2)
     assert cluster.state.health.headline == "The database is nearly full"
     assert cluster.state.health.findings[0].text == (
