@@ -4,11 +4,9 @@ import asyncio
 import itertools
 import random
 from asyncio import sleep
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Iterable, Sequence
 from subprocess import DEVNULL, PIPE
 from typing import Final
-
-from aiohttp import ClientWebSocketResponse
 
 from tests.tools.lab.cluster import Lab, Member, b64, find_program
 from tests.tools.lab.declaration import fault
@@ -43,18 +41,23 @@ async def _compact(lab: Lab, member: Member) -> None:
     await lab.order(member, "kv/compaction", {"revision": revision, "physical": True}, 120)
 
 
-async def _open_watchers(lab: Lab, member: Member, keys: Iterable[str]) -> ClientWebSocketResponse[bool]:
-    """Return a stream with a watcher for each key."""
+async def _open_watchers(lab: Lab, member: Member, keys: Sequence[str]) -> Callable[[], Awaitable[None]]:
+    """Open a watcher for each key, and return the function that cancels them."""
     stream = await lab.http.ws_connect(f"{member.json_url}/v3/watch", ssl=lab.tls)
 
     async def read() -> None:
         async for _message in stream:
             pass
 
+    async def cancel() -> None:
+        # The watchers of a WebSocket outlive it.
+        for number in range(len(keys)):
+            await stream.send_json({"cancel_request": {"watch_id": number}})
+
     lab.background(read())
     for key in keys:
         await stream.send_json({"create_request": {"key": b64(key)}})
-    return stream
+    return cancel
 
 
 @fault(HEALTHY, needs=ETCDCTL)
@@ -67,9 +70,9 @@ async def ordinary_load(lab: Lab) -> None:
     async def client(member: Member) -> None:
         while True:
             first = random.randrange(5_000)
-            stream = await _open_watchers(lab, member, (f"load/{first + number}" for number in range(100)))
+            cancel = await _open_watchers(lab, member, [f"load/{first + number}" for number in range(100)])
             await sleep(random.uniform(30, 600))
-            await stream.close()
+            await cancel()
 
     async def lists() -> None:
         for number in itertools.count():
