@@ -292,7 +292,7 @@ class _Reading:
 
 
 def _open(path: Path) -> IO[bytes]:
-    """Open a file, without waiting for ever if it is a pipe that nobody writes to."""
+    """Open a file, without waiting for ever if it is a pipe without a writer."""
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
     os.set_blocking(descriptor, True)
     return os.fdopen(descriptor, "rb")

@@ -36,7 +36,7 @@ def _badness(duration: Any) -> float:
 
 
 @dataclass(frozen=True, slots=True, eq=False)
-class Kind:
+class LineKind:
     """Lines with one message, or with messages that differ only in ids and numbers.
 
     rank: only for a flood, whose lines of one second are merged
@@ -45,13 +45,13 @@ class Kind:
     rank: Rank | None = None
 
 
-def _flood(*same: str, worst: str = "") -> Kind:
+def _flood(*same: str, worst: str = "") -> LineKind:
     names = ("local-member-id", *same)
 
     def rank(fields: Fields) -> tuple[object, float]:
         return tuple(map(fields.get, names)), _badness(fields.get(worst)) if worst else 0
 
-    return Kind(rank)
+    return LineKind(rank)
 
 
 def _client(address: object) -> str:
@@ -137,9 +137,9 @@ same compact revision then hashes must match
 80% of file descriptors are used
 """
 
-MESSAGES: Final[Mapping[str, Kind]] = {
-    **{message: Kind() for message in _EVENTS.strip().splitlines()},
-    "request stats": Kind(_rank_request),
+MESSAGES: Final[Mapping[str, LineKind]] = {
+    **{message: LineKind() for message in _EVENTS.strip().splitlines()},
+    "request stats": LineKind(_rank_request),
     "apply request took too long": _flood("prefix", worst="took"),
     "failed to apply request": _flood("error"),
     "slow fdatasync": _flood(worst="took"),
@@ -166,9 +166,9 @@ MESSAGES: Final[Mapping[str, Kind]] = {
     "dropped internal Raft message since sending buffer is full": _flood("remote-peer-id"),
     "dropped internal Raft message since sending buffer is full (overloaded network)": _flood("remote-peer-id"),
     "dropped internal Raft message since receiving buffer is full (overloaded network)": _flood("remote-peer-id"),
-    "rejected connection": Kind(_rank_rejection),
-    "rejected connection on client endpoint": Kind(_rank_rejection),
-    "rejected connection on peer endpoint": Kind(_rank_rejection),
+    "rejected connection": LineKind(_rank_rejection),
+    "rejected connection on client endpoint": LineKind(_rank_rejection),
+    "rejected connection on peer endpoint": LineKind(_rank_rejection),
     "rejected stream from remote peer because it was removed": _flood("remote-peer-id-from"),
     "rejected Raft message from removed member": _flood("removed-member-id"),
     "failed to find remote peer in cluster": _flood("remote-peer-id-from"),
@@ -179,24 +179,24 @@ MESSAGES: Final[Mapping[str, Kind]] = {
     "request sent was ignored by remote peer due to server version incompatibility": _flood("remote-peer-id"),
 }
 
-CAMPAIGN: Final = Kind(lambda fields: (fields["msg"], 0))
+CAMPAIGN: Final = LineKind(lambda fields: (fields["msg"], 0))
 """What a member repeats for as long as it is cut off."""
-ROLE: Final = Kind()
+ROLE: Final = LineKind()
 """What ends a campaign."""
-_OTHER_ERROR: Final = Kind(lambda fields: (fields["msg"], 0))
+_OTHER_ERROR: Final = LineKind(lambda fields: (fields["msg"], 0))
 _OPEN_FILES: Final = _flood()
-_FATAL: Final = Kind()
+_FATAL: Final = LineKind()
 
 _ID: Final = "[0-9a-f]{1,16}"
 _PATTERNS: Final = (
     (rf"{_ID} became (?:leader|follower) at term ", ROLE),
     (rf"{_ID} (?:became (?:pre-)?candidate|is starting a new election) at term ", CAMPAIGN),
-    (rf"raft\.node: {_ID} (?:elected|changed|lost) leader ", Kind()),
-    (rf"newRaft {_ID} ", Kind()),
-    (rf"{_ID} switched to configuration ", Kind()),
-    (rf"{_ID} stepped down to follower ", Kind()),
-    (rf"{_ID} \[term \d+\] (?:received MsgTimeoutNow|starts to transfer leadership) ", Kind()),
-    (rf"{_ID} \[term: \d+\] received a \w+ message with higher term ", Kind()),
+    (rf"raft\.node: {_ID} (?:elected|changed|lost) leader ", LineKind()),
+    (rf"newRaft {_ID} ", LineKind()),
+    (rf"{_ID} switched to configuration ", LineKind()),
+    (rf"{_ID} stepped down to follower ", LineKind()),
+    (rf"{_ID} \[term \d+\] (?:received MsgTimeoutNow|starts to transfer leadership) ", LineKind()),
+    (rf"{_ID} \[term: \d+\] received a \w+ message with higher term ", LineKind()),
     (rf"{_ID} \[logterm: [^\]]*\] (?:cast|rejected|ignored) Msg", _flood("msg")),
     (rf"{_ID} \[logterm: [^\]]*\] sent Msg", _flood("msg")),
     (rf"{_ID} received Msg(?:Pre)?VoteResp ", _flood("msg")),
@@ -225,7 +225,7 @@ FIELDS: Final = frozenset(
 """No other field is kept. Never add one that can contain a key, a value, a user or a token."""
 
 
-def kind_of(message: str, level: str) -> Kind | None:
+def kind_of(message: str, level: str) -> LineKind | None:
     """Return the kind of a line, or None if it is not kept."""
     if level in SEVERE and level != "error":
         return _FATAL
@@ -236,7 +236,7 @@ def kind_of(message: str, level: str) -> Kind | None:
     return _OTHER_ERROR if level == "error" else None
 
 
-def known_kind(message: str) -> Kind | None:
+def known_kind(message: str) -> LineKind | None:
     """Return the kind of a message that is listed here, whatever its level."""
     if kind := MESSAGES.get(message):
         return kind

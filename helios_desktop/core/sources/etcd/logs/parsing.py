@@ -21,7 +21,7 @@ from helios_desktop.core.sources.etcd.logs.envelopes import (
     stamp_s,
 )
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
-from helios_desktop.core.sources.etcd.logs.messages import Fields, Kind, kind_of, known_kind
+from helios_desktop.core.sources.etcd.logs.messages import Fields, LineKind, kind_of, known_kind
 from helios_desktop.core.sources.etcd.logs.redaction import kept_fields, scrubbed
 from helios_desktop.core.sources.etcd.logs.text_formats import console_fields, old_fields, translated
 from helios_desktop.core.sources.etcd.logs.thinning import joined_ranges, thinned
@@ -77,7 +77,7 @@ class _Writer:
     stamp: str = ""
     lines: list[LogLine] = field(default_factory=list)
     seconds: list[tuple[int, int]] = field(default_factory=list)
-    windows: dict[Kind, int] = field(default_factory=dict)
+    windows: dict[LineKind, int] = field(default_factory=dict)
     remarks: set[str] = field(default_factory=set)
 
 
@@ -113,7 +113,7 @@ class _Parser:
         self._unwrapper = Unwrapper()
         self._plain = _Writer()
         self._writers = {("", ""): self._plain}
-        self._floods: dict[tuple[_Writer, Kind, object], _Flood] = {}
+        self._floods: dict[tuple[_Writer, LineKind, object], _Flood] = {}
 
     def read(self, lines: list[str], *, has_end: bool) -> None:
         for line in lines:
@@ -217,7 +217,7 @@ class _Parser:
         if len(seconds) > (limit := MAX_RANGES // len(self._writers)) * 2:
             writer.seconds = joined_ranges(seconds, limit)
 
-    def _begin_flood(self, key: tuple[_Writer, Kind, object], flood: _Flood) -> None:
+    def _begin_flood(self, key: tuple[_Writer, LineKind, object], flood: _Flood) -> None:
         if earlier := self._floods.get(key):
             self._keep_flood(key[0], earlier)
         elif len(self._floods) >= _MAX_FLOODS:

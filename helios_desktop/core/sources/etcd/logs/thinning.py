@@ -10,10 +10,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.sources.etcd.logs.line import LogLine
-from helios_desktop.core.sources.etcd.logs.messages import CAMPAIGN, ROLE, Kind, kind_of
+from helios_desktop.core.sources.etcd.logs.messages import CAMPAIGN, ROLE, LineKind, kind_of
 
 _SECOND_NS: Final = 1_000_000_000
-_OTHER: Final = Kind()
+_OTHER: Final = LineKind()
 _Ranked = tuple[object, float, LogLine]
 
 
@@ -28,7 +28,7 @@ def fair_share(sizes: Iterable[int], limit: int) -> int:
     return ordered[-1] if ordered else 1
 
 
-def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[LogLine], dict[Kind, int]]]:
+def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[LogLine], dict[LineKind, int]]]:
     """Merge lines until all logs together have about `limit`.
 
     Returns for each log its lines in order, and for each kind that was merged the seconds per line.
@@ -41,7 +41,7 @@ def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[Lo
     results = []
     for kinds in by_kind:
         kept: list[LogLine] = []
-        windows: dict[Kind, int] = {}
+        windows: dict[LineKind, int] = {}
         for kind, ranked in kinds.items():
             share = flood_share if kind.rank else event_share
             if len(ranked) <= share:
@@ -53,8 +53,8 @@ def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[Lo
     return results
 
 
-def _by_kind(lines: Sequence[LogLine]) -> dict[Kind, list[_Ranked]]:
-    kinds: dict[Kind, list[_Ranked]] = defaultdict(list)
+def _by_kind(lines: Sequence[LogLine]) -> dict[LineKind, list[_Ranked]]:
+    kinds: dict[LineKind, list[_Ranked]] = defaultdict(list)
     roles = 0
     for line in sorted(lines, key=_number):
         kind = kind_of(line.msg, line.level) or _OTHER
