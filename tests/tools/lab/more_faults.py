@@ -59,7 +59,7 @@ async def one_way_cut(lab: Lab) -> None:
     await lab.hold_and_heal(leader)
 
 
-@fault(Expected(("no_space",), side_effects=("low_space",), level="critical"))
+@fault(Expected(("no_space",), side_effects=("low_space", "defragmentation"), level="critical"))
 async def quota_exceeded(lab: Lab) -> None:
     lab.flags = ["--quota-backend-bytes=4000000"]
     await lab.build()

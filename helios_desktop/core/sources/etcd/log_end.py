@@ -1,5 +1,6 @@
 """What is observed of the log of a member that sends no status, and what that proves. Pure."""
 
+import re
 from collections.abc import Iterable
 from typing import Annotated, Final
 
@@ -17,6 +18,7 @@ LOG_END: Final = "end of the log"
 """The source of the observation."""
 WITH_LOG: Final = frozenset({Cause.REFUSED, Cause.NO_RESPONSE, Cause.STATUS_TIMED_OUT, Cause.UNREACHABLE})
 """With another failure, such as one of SSH, the member may run again by now."""
+_NAME: Final = re.compile(r"Name:(\S+) ")
 _OLD_S: Final = 600
 """A supervisor starts a process again within this time. After that, its log may be in another place by now."""
 
@@ -38,12 +40,21 @@ def log_end_of(files: Iterable[LogFile], now_ns: int, name: str) -> LogEnd:
         return LogEnd()
     kept = list(failure.lines)
     if process[0].msg == STARTING:
-        logged = process[0].fields.get("name", "")
-        if name and logged != scrubbed(name):
-            return LogEnd()  # another member runs on the same machine, or the address is that of a tunnel
-        kept.append(replace(process[0], fields={"name": logged}))
+        kept.append(replace(process[0], fields={"name": process[0].fields.get("name", "")}))
+    if name and _name_in(kept) not in {"", scrubbed(name)}:
+        return LogEnd()  # another member runs on the same machine, or the address is that of a tunnel
     lines = tuple(replace(line, number=0) for line in sorted(kept, key=lambda one: (one.at_ns, one.msg != STARTING)))
     return LogEnd(lines, max(0, (now_ns - process[-1].at_ns) // NS))
+
+
+def _name_in(lines: Iterable[LogLine]) -> str:
+    """Return the name of the member that wrote the lines; "" if they do not have it."""
+    for line in lines:
+        if line.msg == STARTING:
+            return str(line.fields.get("name", ""))
+        if found := _NAME.search(str(line.fields.get("local-member-attributes"))):
+            return found[1]
+    return ""
 
 
 def with_log_end(report: MemberReport, end: LogEnd, observation: Observation) -> MemberReport:
@@ -51,7 +62,7 @@ def with_log_end(report: MemberReport, end: LogEnd, observation: Observation) ->
     failure = find_failure(end.lines) if end.lines else None
     if failure is None:
         return replace(report, conditions=()) if report.conditions else report
-    node = report.node or safe_name(str(end.lines[0].fields.get("name") or "etcd"))
+    node = report.node or safe_name(_name_in(end.lines) or "etcd")
     condition = ProvedCondition(
         cause=failure.cause,
         nodes=(node,),

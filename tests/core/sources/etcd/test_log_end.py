@@ -7,7 +7,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.log_end import LOG_END, LogEnd, log_end_of
 from helios_desktop.core.sources.etcd.logs.parsing import parse_log
-from tests.core.sources.etcd.logs.said import ZERO_NS, fatal, ready, start, text_of
+from tests.core.sources.etcd.logs.said import ZERO_NS, fatal, ready, said, start, text_of
 from tests.core.sources.etcd.polled import PolledCluster
 
 DAMAGED = (start(0, name="c"), fatal(1, "walpb: crc mismatch"))
@@ -60,6 +60,16 @@ def test_reason_is_shown_although_no_member_has_ever_responded() -> None:
     cluster.run(2)
     assert cluster.state.health.detail == "c:1: c cannot read its WAL. Its log says: “walpb: crc mismatch”."
     assert cluster_steps(cluster.state, str)[1].what == "Remove c from the cluster."
+
+
+def test_member_that_has_waited_for_long_is_named_without_its_first_line() -> None:
+    attributes = {"local-member-attributes": "{Name:c ClientURLs:[https://10.0.0.3:2379]}"}
+    waiting = said(7, "failed to publish local member to cluster through raft", attributes)
+    rejected = said(5, "prober detected unhealthy status", {"remote-peer-id": "1", "error": "cluster ID mismatch"})
+    cluster = PolledCluster(0)
+    cluster.fail("c:1", Cause.NO_RESPONSE)
+    cluster.respond("c:1", LOG_END, end_of(rejected, waiting, name=""))
+    assert [(one.cause, one.nodes) for one in cluster.report("c:1").conditions] == [("wrong_cluster_id", ("c",))]
 
 
 def test_fatal_line_from_before_the_last_run_does_not_count() -> None:

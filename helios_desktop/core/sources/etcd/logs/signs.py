@@ -167,6 +167,10 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
 
     for process in split_by_process(member.lines):
         failure, ready = find_failure(process), find_ready(process)
+        # A process that waits for its peers joins by itself once its certificate is renewed.
+        waiting = [] if ready is None or present is not None else process[: process.index(ready)]
+        if waiting and (delay := find_failure(waiting)):
+            present = delay, process[0].at_ns
         # With a full disk, it can join, and fail at its next write.
         has_recovered = ready is not None and (failure is None or failure.lines[0].at_ns - ready.at_ns >= _PAUSE_NS)
         if present is not None and (has_recovered or (failure is not None and failure.cause != present[0].cause)):

@@ -85,6 +85,13 @@ def test_failed_starts_are_one_fault_until_the_member_joins() -> None:
     assert found(member(*lines)) == [("damaged_wal", 10, 40), ("emptied_folder", 40, 51)]
 
 
+def test_rejected_certificate_ends_when_the_same_process_joins() -> None:
+    error = {"remote-peer-id": "b2", "error": "remote error: tls: expired certificate"}
+    waiting = said(7, "failed to publish local member to cluster through raft")
+    lines = [start(0), said(5, "prober detected unhealthy status", error), waiting, ready(40)]
+    assert found(member(*lines)) == [("probably rejected_certificate", 0, 40)]
+
+
 def test_expired_certificate_is_that_of_the_peer() -> None:
     error = "x509: certificate has expired or is not yet valid: current time 2026-09-21T14:00:00Z is after 2020-01-01"
     lines = [
