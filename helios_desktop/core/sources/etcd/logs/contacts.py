@@ -15,9 +15,9 @@ from msgspec.structs import replace
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, heartbeat_pause_ns
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says, heartbeat_pause_ns
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
-from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, FaultTimes, Past, error_of, in_series
+from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, ClusterPast, FaultTimes, error_of, in_series
 from helios_desktop.core.sources.etcd.logs.successions import Succession
 from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
 
@@ -27,7 +27,7 @@ _STARTING_CAMPAIGNS: Final = 4
 """A member that starts can campaign a few times before its connections are up."""
 
 
-def contact_faults(past: Past, successions: list[Succession], stops: list[LoggedFault]) -> list[LoggedFault]:
+def contact_faults(past: ClusterPast, successions: list[Succession], stops: list[LoggedFault]) -> list[LoggedFault]:
     """Return the faults of members without contact. `stops` explain the times in which a member did not run."""
     faults = _freezes(past, successions)
     frozen = FaultTimes(faults)
@@ -39,7 +39,7 @@ def contact_faults(past: Past, successions: list[Succession], stops: list[Logged
     return [*faults, *_probe_faults(past, successions, FaultTimes([*stops, *faults]))]
 
 
-def _freezes(past: Past, successions: list[Succession]) -> list[LoggedFault]:
+def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFault]:
     faults = [fault for timeline in past.timelines.values() for fault in _late_leaders(past, timeline)]
     known = FaultTimes(faults)
     for one in successions:
@@ -61,7 +61,7 @@ def _freezes(past: Past, successions: list[Succession]) -> list[LoggedFault]:
     return faults
 
 
-def _late_leaders(past: Past, timeline: Timeline) -> Iterator[LoggedFault]:
+def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault]:
     """Yield the freezes that a leader measured itself. It blames its disk, but a slow sync has its own line."""
     log, timers, until_ns = timeline.log, past.timers(timeline.log.member_id), 0
     for entry in log.entries:
@@ -85,7 +85,7 @@ def _late_leaders(past: Past, timeline: Timeline) -> Iterator[LoggedFault]:
 
 
 def _loss(
-    cause: str, name: str, span: tuple[int, int], text: str, evidence: Sequence[Entry], *, is_probable: bool
+    cause: str, name: str, span: tuple[int, int], text: str, evidence: Sequence[LineEntry], *, is_probable: bool
 ) -> LoggedFault:
     until_ns = None if span[1] == NEVER else max(span)
     lines = tuple(entry.line for entry in evidence)
@@ -115,7 +115,7 @@ def _gaps(timeline: Timeline) -> Iterator[_Gap]:
                 yield _Gap(run, before, after, since_ns, until_ns)
 
 
-def _leader_meanwhile(past: Past, member: str, gap: _Gap) -> Stay | None:
+def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
     """Return a stay which proves that the cluster had a leader during the gap."""
     timers, before, after = past.timers(member), gap.before, gap.after
     if gap.until_ns - gap.since_ns < timers.shortest_ns:
@@ -136,7 +136,7 @@ def _leader_meanwhile(past: Past, member: str, gap: _Gap) -> Stay | None:
     return None
 
 
-def _cut_off(past: Past, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
+def _cut_off(past: ClusterPast, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
     log, member = timeline.log, timeline.log.member_id
     timers = past.timers(member)
     led = _leader_meanwhile(past, member, gap)
@@ -149,7 +149,7 @@ def _cut_off(past: Past, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
     if not has_timed_out and sum(entry.line.count for entry in campaigns) < _STARTING_CAMPAIGNS:
         return None
     since_ns = timers.contact_ended(gap.since_ns)[1] if has_timed_out else gap.since_ns
-    if led.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, nobody had a leader
+    if led.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, no member had a leader
         since_ns = led.since_ns
     elif gap.before is not None and gap.before.leader == member:
         since_ns = min(since_ns, timers.contact_ended(led.since_ns)[1])
@@ -157,12 +157,12 @@ def _cut_off(past: Past, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
     span = (since_ns, gap.until_ns if is_over else NEVER)
     evidence = [*filter(None, [left]), *campaigns[-1:], led.first]
     name, leader = log.name, past.name(led.leader)
-    heard = _heard_by(past, member, max(gap.since_ns, led.since_ns), gap.until_ns)
-    if led.leader in heard:
+    reached = _reached_by(past, member, max(gap.since_ns, led.since_ns), gap.until_ns)
+    if led.leader in reached:
         text = f"The messages of {name} reach the leader {leader}, but those of the leader do not reach {name}."
-        return _loss("partitioned", name, span, text, [heard[led.leader], *evidence], is_probable=True)
-    if heard:
-        peer, entry = next(iter(heard.items()))
+        return _loss("partitioned", name, span, text, [reached[led.leader], *evidence], is_probable=True)
+    if reached:
+        peer, entry = next(iter(reached.items()))
         text = f"{name} reaches {past.name(peer)}, but has no contact with the leader {leader}."
         is_probable = gap.until_ns - since_ns < PROBE_NS
         return _loss("broken_link", name, span, text, [entry, *evidence], is_probable=is_probable)
@@ -175,22 +175,22 @@ def _cut_off(past: Past, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
     return _loss("partitioned", name, span, text, evidence, is_probable=is_probable)
 
 
-def _heard_by(past: Past, member: str, since_ns: int, until_ns: int) -> dict[str, Entry]:
+def _reached_by(past: ClusterPast, member: str, since_ns: int, until_ns: int) -> dict[str, LineEntry]:
     """Return the members with a leader that got a request for a vote. Later ones may have waited in a buffer."""
     until_ns = min(since_ns + 6 * past.timers(member).longest_ns, (since_ns + until_ns) // 2)
-    heard = {}
+    reached = {}
     for other, timeline in past.timelines.items():
         for entry in timeline.log.between(since_ns - DELAY_NS, until_ns):
             stay = timeline.stay_at(entry.at_ns)
             is_led = stay is not None and stay.until_ns >= until_ns
             if entry.says is Says.REFUSED and entry.peer == member and is_led:
-                heard[other] = entry
-    return heard
+                reached[other] = entry
+    return reached
 
 
-def _probe_faults(past: Past, successions: list[Succession], lost: FaultTimes) -> Iterator[LoggedFault]:
+def _probe_faults(past: ClusterPast, successions: list[Succession], lost: FaultTimes) -> Iterator[LoggedFault]:
     """Yield what the probes without a response show, as far as no other fault explains them."""
-    probes: dict[str, list[tuple[str, Entry]]] = defaultdict(list)
+    probes: dict[str, list[tuple[str, LineEntry]]] = defaultdict(list)
     for observer, timeline in past.timelines.items():
         for entry in timeline.probes:
             names = (past.name(observer), past.name(entry.peer))
@@ -215,7 +215,9 @@ def _probe_faults(past: Past, successions: list[Succession], lost: FaultTimes) -
         yield from _joined_links(faults)
 
 
-def _unanswered(past: Past, peer: str, series: Sequence[tuple[str, Entry]], falls: list[int]) -> LoggedFault | None:
+def _unanswered(
+    past: ClusterPast, peer: str, series: Sequence[tuple[str, LineEntry]], falls: list[int]
+) -> LoggedFault | None:
     (observer, first), last = series[0], series[-1][1]
     since_ns, last_ns, name = first.at_ns, last.line.last_ns, past.name(peer)
     if last_ns - since_ns < 4 * NS or past.is_awaited(peer, since_ns):

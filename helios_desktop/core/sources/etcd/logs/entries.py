@@ -10,7 +10,7 @@ from helios_desktop.core.sources.etcd.logs.messages import duration_ns
 
 
 class Says(Enum):
-    """What a line says. `peer` and `term` are those of `Entry`."""
+    """What a line says. `peer` and `term` are those of `LineEntry`."""
 
     OTHER = auto()
     START = auto()
@@ -47,7 +47,7 @@ class Says(Enum):
 
 
 @dataclass(slots=True)
-class Entry:
+class LineEntry:
     """A line with what it says. `own` is the id of the member that wrote it, "" if the line does not have it."""
 
     at_ns: int
@@ -121,27 +121,27 @@ def as_id(value: object) -> str:
     return value.lstrip("0") if isinstance(value, str) and _IS_ID.fullmatch(value) else ""
 
 
-def read_entry(line: LogLine) -> Entry:
+def read_entry(line: LogLine) -> LineEntry:
     """Return what the line says."""
     if own := _OWN.match(line.msg):
         for pattern, says in _PATTERNS:
             if found := pattern.match(line.msg, own.end()):
                 groups = found.groupdict()
                 peer, term = groups.get("peer", "").lstrip("0"), int(groups.get("term", 0))
-                return Entry(line.at_ns, line, says, own[1].lstrip("0"), peer, term)
+                return LineEntry(line.at_ns, line, says, own[1].lstrip("0"), peer, term)
     says = Says.CRASH if line.level in {"fatal", "panic"} else _MESSAGES.get(line.msg, Says.OTHER)
     peer = next((as_id(line.fields[name]) for name in _PEER_FIELDS if name in line.fields), "")
-    return Entry(line.at_ns, line, says, as_id(line.fields.get("local-member-id")), peer)
+    return LineEntry(line.at_ns, line, says, as_id(line.fields.get("local-member-id")), peer)
 
 
-def heartbeat_pause_ns(entry: Entry) -> int:
+def heartbeat_pause_ns(entry: LineEntry) -> int:
     """Return how long a leader sent no heartbeat, by a line that says `LATE_HEARTBEAT`. It tolerates two intervals."""
     fields = entry.line.fields
     return duration_ns(fields.get("exceeded-duration")) + 2 * duration_ns(fields.get("heartbeat-interval"))
 
 
 @dataclass(frozen=True, slots=True)
-class Config:
+class MemberIds:
     """The ids in a member list."""
 
     voters: frozenset[str] = frozenset()
@@ -153,10 +153,10 @@ class Config:
         return self.voters | self.learners
 
 
-def read_config(line: LogLine) -> Config:
+def read_config(line: LogLine) -> MemberIds:
     """Return the member list of a line that says `CONFIG`. Raft writes these ids as decimal numbers."""
     groups = {
         name: frozenset(f"{int(number[:20]):x}" for number in numbers.split())
         for name, numbers in _GROUP.findall(line.msg)
     }
-    return Config(groups.get("voters", frozenset()), groups.get("learners", frozenset()))
+    return MemberIds(groups.get("voters", frozenset()), groups.get("learners", frozenset()))

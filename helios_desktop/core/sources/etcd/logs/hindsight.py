@@ -15,13 +15,13 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.alarms import find_alarms
 from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
 from helios_desktop.core.sources.etcd.logs.contacts import contact_faults
-from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, as_id
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says, as_id
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, Span, identify, merge_spans
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
-from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past
+from helios_desktop.core.sources.etcd.logs.reigns import ClusterPast, FaultTimes
 from helios_desktop.core.sources.etcd.logs.signs import MemberLines, find_signs
-from helios_desktop.core.sources.etcd.logs.stops import Ending, Stops
+from helios_desktop.core.sources.etcd.logs.stops import ProcessEnd, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, find_successions
 from helios_desktop.core.sources.etcd.logs.timelines import Run, Timeline
 from helios_desktop.core.sources.etcd.logs.upkeep import data_faults, election_faults, membership_faults, restart_faults
@@ -46,7 +46,7 @@ def _with_strays(history: LogHistory, histories: Sequence[LogHistory]) -> LogHis
 
 def _history(cluster: ClusterLogs) -> LogHistory:
     correct_clocks(cluster)
-    past = Past(cluster)
+    past = ClusterPast(cluster)
     stops = Stops(past)
     successions = find_successions(past, stops)
     steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
@@ -105,8 +105,8 @@ def _merged_times(cluster: ClusterLogs) -> Span | None:
     return (min(line.first_ns for line in lines), max(line.last_ns for line in lines)) if lines else None
 
 
-def _faults(past: Past, stops: Stops, successions: list[Succession]) -> list[LoggedFault]:
-    faults = [stop.fault(past) for stop in stops.all if stop.ending is not Ending.REMOVED]
+def _faults(past: ClusterPast, stops: Stops, successions: list[Succession]) -> list[LoggedFault]:
+    faults = [stop.fault(past) for stop in stops.all if stop.ending is not ProcessEnd.REMOVED]
     faults += contact_faults(past, successions, faults)
     faults += election_faults(past, successions, faults)
     return [*faults, *restart_faults(past, stops), *membership_faults(past), *data_faults(past)]
@@ -133,7 +133,7 @@ def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
         yield LoggedMember(name, as_id(last.member_id), last.host, tuple(covered), last.offset_ns)
 
 
-def _steps(past: Past, stops: Stops, timeline: Timeline) -> Iterator[RaftStep]:
+def _steps(past: ClusterPast, stops: Stops, timeline: Timeline) -> Iterator[RaftStep]:
     member = timeline.log.member_id
     ends = {stop.run: stop for stop in stops.by_member[member]}
     for run in timeline.runs:
@@ -146,15 +146,18 @@ def _steps(past: Past, stops: Stops, timeline: Timeline) -> Iterator[RaftStep]:
                 yield _step(past, member, run, at_ns, entry, (term, leader))
         stop = ends.get(run)
         if run.states and (stop is not None or run.end is not None or run is not timeline.runs[-1]):
-            last_ns = max(run.states[-1][0], *(entry.at_ns for entry, _config in run.changes), 0)
-            at_ns = (
-                run.last_ns if stop is None else stop.since_ns if stop.ending is not Ending.UNNOTICED else stop.ended[0]
-            )
-            entry = run.end or (run.last if stop is None else stop.evidence[0])
-            yield _step(past, member, run, max(at_ns, last_ns), entry, None)
+            at_ns, entry = run.last_ns, run.last
+            if stop is not None:
+                # If no peer noticed the end, the state is unknown from its last line on.
+                at_ns = stop.ended[0] if stop.ending is ProcessEnd.UNNOTICED else stop.since_ns
+                entry = stop.evidence[0]
+            last_ns = max([run.states[-1][0], *(change[0] for change in changes)])
+            yield _step(past, member, run, max(at_ns, last_ns), run.end or entry, None)
 
 
-def _step(past: Past, member: str, run: Run, at_ns: int, entry: Entry, state: tuple[int, str] | None) -> RaftStep:
+def _step(
+    past: ClusterPast, member: str, run: Run, at_ns: int, entry: LineEntry, state: tuple[int, str] | None
+) -> RaftStep:
     config = past.config(member, at_ns)
     term, leader = state or (None, "")
     if state is None:

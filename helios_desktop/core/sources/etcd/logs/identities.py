@@ -9,7 +9,7 @@ from itertools import islice, pairwise
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, as_id, read_config, read_entry
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says, as_id, read_config, read_entry
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 
 Span = tuple[int, int]
@@ -42,7 +42,7 @@ class MemberLog:
     member_id: str
     name: str
     host: str
-    entries: list[Entry]
+    entries: list[LineEntry]
     covered: list[Span]
     written: list[Span]
     offset_ns: int = 0
@@ -58,7 +58,7 @@ class MemberLog:
         index = bisect_left(self.covered, until_ns, key=lambda span: span[1])
         return index < len(self.covered) and self.covered[index][0] <= since_ns
 
-    def between(self, since_ns: int, until_ns: int) -> Iterator[Entry]:
+    def between(self, since_ns: int, until_ns: int) -> Iterator[LineEntry]:
         """Yield its entries of that time."""
         for index in range(bisect_left(self.entries, since_ns, key=lambda entry: entry.at_ns), len(self.entries)):
             if self.entries[index].at_ns > until_ns:
@@ -66,7 +66,7 @@ class MemberLog:
             yield self.entries[index]
 
     def next_written_ns(self, after_ns: int) -> int | None:
-        """Return when it next wrote a line, as far as the seconds tell; None if it wrote none."""
+        """Return when it next wrote a line, to the second; None if it wrote none."""
         index = bisect_left(self.written, after_ns, key=lambda span: span[1])
         times = [entry.at_ns for entry in islice(self.between(after_ns, 2**80), 1)]
         if index < len(self.written):
@@ -98,7 +98,7 @@ class _Part:
     member_id: str = ""
     cluster_id: str = ""
     name: str = ""
-    entries: list[Entry] = field(default_factory=list)
+    entries: list[LineEntry] = field(default_factory=list)
     written: list[Span] = field(default_factory=list)
     is_mixed: bool = False
 
@@ -148,7 +148,7 @@ def _split(file: LogFile) -> list[_Part]:
     return parts
 
 
-def _add(part: _Part, entry: Entry) -> None:
+def _add(part: _Part, entry: LineEntry) -> None:
     part.entries.append(entry)
     part.member_id = part.member_id or entry.own
     fields = entry.line.fields
@@ -159,7 +159,7 @@ def _add(part: _Part, entry: Entry) -> None:
         part.name = found[1]
 
 
-def _unmix(file: LogFile, entries: list[Entry]) -> list[_Part]:
+def _unmix(file: LogFile, entries: list[LineEntry]) -> list[_Part]:
     """Return a part per member for lines that were sorted into each other. Those without an id could be anyone's."""
     parts: dict[str, _Part] = defaultdict(lambda: _Part(file, is_mixed=True))
     for entry in entries:
@@ -169,7 +169,7 @@ def _unmix(file: LogFile, entries: list[Entry]) -> list[_Part]:
 
 
 def _share_seconds(file: LogFile, parts: list[_Part]) -> None:
-    """Give each part the seconds in which it wrote. If several logs share the file, only their own lines tell."""
+    """Give each part the seconds in which it wrote. If several logs share the file, only its kept lines count."""
     seconds = sorted((first * NS, last * NS) for first, last in file.seconds)
     for part in parts:
         part.written = merge_spans([(entry.at_ns // NS * NS,) * 2 for entry in part.entries], NS)
@@ -223,7 +223,7 @@ def _adopt(parts: list[_Part]) -> None:
             part.member_id = next(known, next(iter(part.origins), "file"))
 
 
-def _mentioned(entries: Iterable[Entry]) -> set[str]:
+def _mentioned(entries: Iterable[LineEntry]) -> set[str]:
     ids = set[str]()
     for entry in entries:
         ids.add(entry.peer)
@@ -274,7 +274,7 @@ def _cluster_logs(cluster_id: str, parts: list[_Part]) -> ClusterLogs:
 
 def _member_log(member_id: str, parts: list[_Part]) -> MemberLog:
     tagged = sorted(((entry, part) for part in parts for entry in part.entries), key=lambda pair: pair[0].at_ns)
-    entries: list[Entry] = []
+    entries: list[LineEntry] = []
     sources: dict[tuple[str, str], _Part] = {}
     for entry, part in tagged:
         if entries and entries[-1].at_ns != entry.at_ns:
@@ -305,7 +305,7 @@ def _names(parts: dict[str, list[_Part]], logs: dict[str, MemberLog]) -> dict[st
     return _distinct(names, logs, entries)
 
 
-def _listed_names(entries: list[Entry]) -> dict[str, str]:
+def _listed_names(entries: list[LineEntry]) -> dict[str, str]:
     """Return the names from the option `initial-cluster`, whose addresses other lines have with their ids."""
     names: dict[str, str] = {}
     ids: dict[str, str] = {}
@@ -321,7 +321,7 @@ def _listed_names(entries: list[Entry]) -> dict[str, str]:
     return {member_id: names[url] for member_id, url in ids.items() if url in names}
 
 
-def _distinct(names: dict[str, str], logs: dict[str, MemberLog], entries: list[Entry]) -> dict[str, str]:
+def _distinct(names: dict[str, str], logs: dict[str, MemberLog], entries: list[LineEntry]) -> dict[str, str]:
     """Add the id to names that several members had at the same time."""
     shared = set[str]()
     configs = {read_config(entry.line).members for entry in entries if entry.says is Says.CONFIG}

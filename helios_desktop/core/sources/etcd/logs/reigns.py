@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import Final, TypeVar
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Config, Entry, Says, as_id
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, MemberIds, Says, as_id
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, Span, merge_spans
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run, Stay, Timeline, Timers, read_timeline
@@ -53,7 +53,7 @@ class Reign:
         return list({stay.member: stay for stay in self.stays}.values())
 
 
-class Past:
+class ClusterPast:
     """What the logs of a cluster say, with corrected clocks. Members are named by their ids."""
 
     def __init__(self, cluster: ClusterLogs) -> None:
@@ -97,7 +97,7 @@ class Past:
         """Return whether the member was added, and had shown no sign of life by then."""
         return member not in self._first_config.members and (self.next_sign_of_life(member, 0) or NEVER) > at_ns
 
-    def config(self, member: str, at_ns: int) -> Config:
+    def config(self, member: str, at_ns: int) -> MemberIds:
         """Return the member list of a member at that time; if its log has none by then, that of the others."""
         for configs in (self._configs.get(member, []), self._all_configs):
             if index := bisect_right(configs, at_ns, key=lambda one: one[0]):
@@ -110,19 +110,19 @@ class Past:
         # Without a member list, some members may just not be mentioned.
         return ((voters if self._all_configs else max(voters, 3)) + 1) // 2
 
-    def _guess_config(self) -> Config:
+    def _guess_config(self) -> MemberIds:
         """Return the member list before the first one that a log has."""
         entries = [entry for timeline in self.timelines.values() for entry in timeline.log.entries]
         if not self._all_configs:
             gone = {entry.peer for entry in entries if entry.says is Says.REMOVED}
-            return Config(frozenset(filter(as_id, self.names)) - gone)
+            return MemberIds(frozenset(filter(as_id, self.names)) - gone)
         first_ns, first = self._all_configs[0]
         runs = [run for timeline in self.timelines.values() for run in timeline.runs]
         edits = [edit for run in runs for edit in run.edits if edit.at_ns <= first_ns + DELAY_NS]
         added = {edit.peer for edit in edits if edit.says is Says.ADDED}
         earlier = {edit.peer for edit in edits if edit.says is Says.REMOVED}
         earlier |= {one.peer for one in entries if one.says in {Says.ASKED, Says.LOST} and one.at_ns < first_ns}
-        return Config((first.voters | earlier) - added, first.learners - added)
+        return MemberIds((first.voters | earlier) - added, first.learners - added)
 
     def _reigns(self) -> list[Reign]:
         # After a restore, the terms begin again.
@@ -180,7 +180,7 @@ def _setbacks(timeline: Timeline) -> Iterator[tuple[str, Run, Run]]:
             yield timeline.log.member_id, run, before
 
 
-def _configs(timeline: Timeline) -> list[tuple[int, Config]]:
+def _configs(timeline: Timeline) -> list[tuple[int, MemberIds]]:
     configs = []
     for run in timeline.runs:
         if run.config is not None:
@@ -201,6 +201,6 @@ def in_series(items: Iterable[T], is_next: Callable[[T, T], bool]) -> Iterator[S
         yield series
 
 
-def error_of(entry: Entry) -> str:
+def error_of(entry: LineEntry) -> str:
     """Return the error in a line, "" if it has none."""
     return str(entry.line.fields.get("error", ""))

@@ -9,10 +9,10 @@ from enum import Enum
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Entry, Says
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
 from helios_desktop.core.sources.etcd.logs.identities import Span
-from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, Past, error_of
+from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, ClusterPast, error_of
 from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVER, Run, Stay, Timeline
 
 _CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused")
@@ -21,7 +21,7 @@ _RECONNECT_NS: Final = NS // 2
 """A connection that is back sooner was only replaced. That happens long after a machine is back."""
 
 
-class Ending(Enum):
+class ProcessEnd(Enum):
     """How a process ended. The value is the sentence about it."""
 
     SHUT_DOWN = "{name} was shut down in an orderly way."
@@ -37,7 +37,7 @@ class Ending(Enum):
 
 
 @dataclass(slots=True, eq=False)
-class Stop:
+class Downtime:
     """A time in which a member did not run.
 
     ended:    when its process ended; `since_ns` is the best estimate
@@ -45,22 +45,22 @@ class Stop:
     """
 
     member: str
-    ending: Ending
+    ending: ProcessEnd
     ended: Span
     since_ns: int
     until_ns: int
-    evidence: list[Entry]
+    evidence: list[LineEntry]
     run: Run | None = None
 
     @property
     def is_orderly(self) -> bool:
         """Whether it was shut down."""
-        return self.ending in {Ending.SIGNALLED, Ending.SHUT_DOWN, Ending.CLOSED}
+        return self.ending in {ProcessEnd.SIGNALLED, ProcessEnd.SHUT_DOWN, ProcessEnd.CLOSED}
 
-    def fault(self, past: Past) -> LoggedFault:
+    def fault(self, past: ClusterPast) -> LoggedFault:
         """Return it as a fault."""
         name = past.name(self.member)
-        is_seen_by_peers = self.ending in {Ending.CLOSED, Ending.CUT, Ending.REFUSING}
+        is_seen_by_peers = self.ending in {ProcessEnd.CLOSED, ProcessEnd.CUT, ProcessEnd.REFUSING}
         return LoggedFault(
             cause="stopped",
             members=(name,),
@@ -77,11 +77,11 @@ class Stop:
 class Stops:
     """The stops of all members, in the order of time."""
 
-    def __init__(self, past: Past) -> None:
+    def __init__(self, past: ClusterPast) -> None:
         self._past = past
-        self._closings: dict[str, list[Entry]] = defaultdict(list)
-        self._probes: dict[str, list[Entry]] = defaultdict(list)
-        self._lasting: dict[str, list[Entry]] = defaultdict(list)
+        self._closings: dict[str, list[LineEntry]] = defaultdict(list)
+        self._probes: dict[str, list[LineEntry]] = defaultdict(list)
+        self._lasting: dict[str, list[LineEntry]] = defaultdict(list)
         for timeline in past.timelines.values():
             self._collect(timeline)
         for entries in (*self._closings.values(), *self._probes.values(), *self._lasting.values()):
@@ -89,7 +89,7 @@ class Stops:
         self.by_member = {member: self._of(member) for member in past.names}
         self.all = sorted((stop for own in self.by_member.values() for stop in own), key=lambda stop: stop.since_ns)
 
-    def during(self, member: str, since_ns: int, until_ns: int) -> Stop | None:
+    def during(self, member: str, since_ns: int, until_ns: int) -> Downtime | None:
         """Return the first stop of a member that can overlap that time."""
         stops = self.by_member.get(member, [])
         index = bisect_right(stops, since_ns, key=lambda stop: stop.until_ns)
@@ -106,16 +106,16 @@ class Stops:
             if _REFUSED.search(error_of(entry)) and timeline.has_joined(entry.at_ns):
                 self._lasting[entry.peer].append(entry)
 
-    def _of(self, member: str) -> list[Stop]:
+    def _of(self, member: str) -> list[Downtime]:
         timeline = self._past.timelines.get(member)
         stops = [*(self._by_own_log(timeline) if timeline else ()), *self._by_peers(member, timeline)]
-        kept: list[Stop] = []
+        kept: list[Downtime] = []
         for stop in sorted(stops, key=lambda stop: stop.since_ns):
             if not kept or stop.since_ns >= kept[-1].until_ns:
                 kept.append(stop)
         return kept
 
-    def _by_own_log(self, timeline: Timeline) -> Iterator[Stop]:
+    def _by_own_log(self, timeline: Timeline) -> Iterator[Downtime]:
         runs, member = timeline.runs, timeline.log.member_id
         stop = None
         for run, following in zip(runs, [*runs[1:], None], strict=False):
@@ -134,14 +134,14 @@ class Stops:
         if stop is not None:
             yield stop
 
-    def _ending(self, timeline: Timeline, run: Run, restart: Run | None) -> Stop | None:
+    def _ending(self, timeline: Timeline, run: Run, restart: Run | None) -> Downtime | None:
         member, slack_ns = timeline.log.member_id, timeline.log.slack_ns
         if run.end is not None:
             at_ns = run.end.at_ns
-            endings = {"received": Ending.SIGNALLED, "data-dir": Ending.REMOVED}
-            ending = endings.get(run.end.line.msg.partition(" ")[0], Ending.SHUT_DOWN)
-            ending = Ending.CRASHED if run.end.says is Says.CRASH else ending
-            return Stop(member, ending, (at_ns - slack_ns, run.last.at_ns + DELAY_NS), at_ns, NEVER, [run.end], run)
+            endings = {"received": ProcessEnd.SIGNALLED, "data-dir": ProcessEnd.REMOVED}
+            ending = endings.get(run.end.line.msg.partition(" ")[0], ProcessEnd.SHUT_DOWN)
+            ending = ProcessEnd.CRASHED if run.end.says is Says.CRASH else ending
+            return Downtime(member, ending, (at_ns - slack_ns, run.last.at_ns + DELAY_NS), at_ns, NEVER, [run.end], run)
         if restart is None:
             return None
         last_ns, start = run.last_ns, restart.first
@@ -149,7 +149,7 @@ class Stops:
             at_ns = max(closing.at_ns, last_ns)
             if not _REFUSED.search(error_of(closing)):
                 ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
-                return Stop(member, Ending.KILLED, ended, at_ns, NEVER, [closing, start], run)
+                return Downtime(member, ProcessEnd.KILLED, ended, at_ns, NEVER, [closing, start], run)
         probe = _first(self._probes[member], last_ns, start.at_ns)
         ended, evidence = (last_ns, (probe or start).at_ns), [start, *filter(None, [probe])]
         stay = timeline.stay_at(last_ns)
@@ -157,9 +157,11 @@ class Stops:
             ended, evidence = missed[0], [start, missed[1]]
         is_lost = len(evidence) > 1 and not (probe and _REFUSED.search(error_of(probe)))
         since_ns = ended[1] if len(evidence) > 1 else max(last_ns, start.at_ns - NS)
-        return Stop(member, Ending.MACHINE_LOST if is_lost else Ending.UNNOTICED, ended, since_ns, NEVER, evidence, run)
+        return Downtime(
+            member, ProcessEnd.MACHINE_LOST if is_lost else ProcessEnd.UNNOTICED, ended, since_ns, NEVER, evidence, run
+        )
 
-    def _missed(self, stay: Stay, silent: Span) -> tuple[Span, Entry] | None:
+    def _missed(self, stay: Stay, silent: Span) -> tuple[Span, LineEntry] | None:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
         reign, timers = self._past.reign_of(stay), self._past.timers(stay.member)
         left = [one.left for one in reign.last_stays if one.left and silent[0] < one.left.at_ns <= silent[1]]
@@ -174,7 +176,7 @@ class Stops:
             low_ns = silent[0]
         return (max(low_ns, silent[0]), max(high_ns, silent[0])), left[0]
 
-    def _by_peers(self, member: str, timeline: Timeline | None) -> Iterator[Stop]:
+    def _by_peers(self, member: str, timeline: Timeline | None) -> Iterator[Downtime]:
         """Yield the stops for which the member's own log is missing, or has ended."""
         until_ns = 0
         for entry in self._lasting[member]:
@@ -187,12 +189,14 @@ class Stops:
             until_ns = self._past.next_sign_of_life(member, at_ns + _RECONNECT_NS) or NEVER
             if _REFUSED.search(error):
                 if not self._past.is_awaited(member, at_ns):
-                    yield Stop(member, Ending.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, until_ns, [entry])
+                    yield Downtime(
+                        member, ProcessEnd.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, until_ns, [entry]
+                    )
             else:
-                ending = Ending.CUT if "unexpected EOF" in error or "reset" in error else Ending.CLOSED
-                yield Stop(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, until_ns, [entry], run)
+                ending = ProcessEnd.CUT if "unexpected EOF" in error or "reset" in error else ProcessEnd.CLOSED
+                yield Downtime(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, until_ns, [entry], run)
 
 
-def _first(entries: list[Entry], since_ns: int, until_ns: int) -> Entry | None:
+def _first(entries: list[LineEntry], since_ns: int, until_ns: int) -> LineEntry | None:
     index = bisect_left(entries, since_ns, key=lambda entry: entry.at_ns)
     return entries[index] if index < len(entries) and entries[index].at_ns <= until_ns else None

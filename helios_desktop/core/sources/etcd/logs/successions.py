@@ -8,11 +8,11 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Entry, Says, heartbeat_pause_ns
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says, heartbeat_pause_ns
 from helios_desktop.core.sources.etcd.logs.history import LoggedOutage
 from helios_desktop.core.sources.etcd.logs.identities import Span
-from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, Past, Reign
-from helios_desktop.core.sources.etcd.logs.stops import Stop, Stops
+from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, ClusterPast, Reign
+from helios_desktop.core.sources.etcd.logs.stops import Downtime, Stops
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Stay
 
 
@@ -25,18 +25,18 @@ class Succession:
     """
 
     old: Reign
-    handover: Entry | None = None
+    handover: LineEntry | None = None
     outage: LoggedOutage | None = None
-    stop: Stop | None = None
+    stop: Downtime | None = None
 
 
-def find_successions(past: Past, stops: Stops) -> list[Succession]:
+def find_successions(past: ClusterPast, stops: Stops) -> list[Succession]:
     """Return the end of each reign that the logs show."""
     found = (_succession(past, stops, reign) for reign in past.reigns)
     return [one for one in found if one is not None]
 
 
-def _succession(past: Past, stops: Stops, old: Reign) -> Succession | None:
+def _succession(past: ClusterPast, stops: Stops, old: Reign) -> Succession | None:
     new = old.following
     if new is not None and is_split(past, old, new):
         return None
@@ -49,7 +49,7 @@ def _succession(past: Past, stops: Stops, old: Reign) -> Succession | None:
     return None if new is None and outage is None else Succession(old, None, outage, stop)
 
 
-def _outage(past: Past, stops: Stops, old: Reign, stop: Stop | None) -> LoggedOutage | None:
+def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) -> LoggedOutage | None:
     new = old.following
     end_ns = NEVER if new is None else new.since_ns
     last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
@@ -82,13 +82,13 @@ def _outage(past: Past, stops: Stops, old: Reign, stop: Stop | None) -> LoggedOu
     return LoggedOutage(began, (max(first_ns, began[0]), last_ns), is_proved=is_proved)
 
 
-def is_split(past: Past, old: Reign, new: Reign) -> bool:
+def is_split(past: ClusterPast, old: Reign, new: Reign) -> bool:
     """Return whether the new leader forced a cluster of its own, while the old one went on."""
     is_forced = new.own is not None and new.own.run.forced is not None
     return is_forced and new.leader != old.leader and _goes_on(past, old, new.since_ns)
 
 
-def _goes_on(past: Past, reign: Reign, at_ns: int = 0) -> bool:
+def _goes_on(past: ClusterPast, reign: Reign, at_ns: int = 0) -> bool:
     """Return whether a member still had this leader well after the others had lost it, and after `at_ns`."""
     stays = reign.last_stays
     lost_ns = max([at_ns, *(stay.left.at_ns for stay in stays if stay.left)])
@@ -103,7 +103,7 @@ def _is_won(old: Reign, new: Reign) -> bool:
 
 
 def _is_contested(old: Reign, new: Reign) -> bool:
-    """Return whether the election was no transfer. Without pre-votes, a mere voter cannot tell."""
+    """Return whether the election was no transfer. Without pre-votes, the log of a voter does not show that."""
     if any(stay.pre_vote for stay in new.stays) or any(_has_timed_out(stay) for stay in old.last_stays):
         return True
     if new.own is not None and new.own.run.raft_start is not None and new.own.run.since_ns > old.since_ns:
@@ -115,7 +115,7 @@ def _has_timed_out(stay: Stay) -> bool:
     return stay.left is not None and stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
 
 
-def _handover(past: Past, old: Reign, new: Reign) -> Entry | None:
+def _handover(past: ClusterPast, old: Reign, new: Reign) -> LineEntry | None:
     if new.term != old.term + 1:
         return None
     recent_ns = new.since_ns - past.timers(old.leader).shortest_ns
@@ -133,7 +133,7 @@ def _handover(past: Past, old: Reign, new: Reign) -> Entry | None:
     return None
 
 
-def _contact_ended(past: Past, stay: Stay, left: Entry) -> Span:
+def _contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
     low_ns, high_ns = past.timers(stay.member).contact_ended(left.at_ns)
     log = past.timelines[stay.member].log
     for entry in log.between(max(low_ns, stay.since_ns), left.at_ns):
@@ -144,7 +144,7 @@ def _contact_ended(past: Past, stay: Stay, left: Entry) -> Span:
     return low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns
 
 
-def _own_account(past: Past, old: Reign, end_ns: int) -> Iterator[Span]:
+def _own_account(past: ClusterPast, old: Reign, end_ns: int) -> Iterator[Span]:
     """Yield when the reign ended according to the log of the leader."""
     own, timers = old.own, past.timers(old.leader)
     if own is None or own.left is None:
@@ -172,7 +172,7 @@ def is_deposed(stay: Stay | None) -> bool:
     return stay is not None and stay.left is not None and "Resp message" in stay.left.line.msg
 
 
-def _losses(past: Past, stops: Stops, old: Reign, last_ns: int, end_ns: int) -> list[Span]:
+def _losses(past: ClusterPast, stops: Stops, old: Reign, last_ns: int, end_ns: int) -> list[Span]:
     """Return when each voter lost the leader for good, the first one first. The leader counts if it gave up."""
     stays = {stay.member: stay for stay in old.last_stays}
     losses = []
@@ -191,7 +191,9 @@ def _losses(past: Past, stops: Stops, old: Reign, last_ns: int, end_ns: int) -> 
     return sorted(losses, key=lambda span: span[1])
 
 
-def _last_stop(past: Past, stops: Stops, member: str, since_ns: int, last_ns: int, end_ns: int) -> Stop | None:
+def _last_stop(
+    past: ClusterPast, stops: Stops, member: str, since_ns: int, last_ns: int, end_ns: int
+) -> Downtime | None:
     """Return the stop after which the member did not return to the old leader."""
     stop = stops.during(member, since_ns + 1, end_ns)
     timeline = past.timelines.get(member)

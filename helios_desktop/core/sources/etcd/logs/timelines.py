@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Config, Entry, Says, read_config
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, MemberIds, Says, read_config
 from helios_desktop.core.sources.etcd.logs.identities import MemberLog
 from helios_desktop.core.sources.etcd.logs.messages import duration_ns
 
@@ -49,22 +49,22 @@ class Run:
     changes: its later member lists; edits: the lines that say who was added, promoted or removed
     """
 
-    first: Entry
+    first: LineEntry
     since_ns: int
     is_begin_seen: bool
-    last: Entry
+    last: LineEntry
     last_ns: int = 0
-    raft_start: Entry | None = None
-    end: Entry | None = None
-    forced: Entry | None = None
+    raft_start: LineEntry | None = None
+    end: LineEntry | None = None
+    forced: LineEntry | None = None
     is_replaying: bool = False
     """It never got to the end of its start."""
-    config: Config | None = None
-    changes: list[tuple[Entry, Config]] = field(default_factory=list)
-    edits: list[Entry] = field(default_factory=list)
+    config: MemberIds | None = None
+    changes: list[tuple[LineEntry, MemberIds]] = field(default_factory=list)
+    edits: list[LineEntry] = field(default_factory=list)
     version: str = ""
     term: int = 0
-    states: list[tuple[int, Entry, int, str]] = field(default_factory=list)
+    states: list[tuple[int, LineEntry, int, str]] = field(default_factory=list)
     """When it got which term and leader, and the line. They are 0 and "" if it has none, or if that is unknown."""
 
 
@@ -80,13 +80,13 @@ class Stay:
     run: Run
     term: int
     leader: str
-    first: Entry
+    first: LineEntry
     since_ns: int
     is_begin_seen: bool = True
-    ballot: Entry | None = None
-    pre_vote: Entry | None = None
-    left: Entry | None = None
-    handover: Entry | None = None
+    ballot: LineEntry | None = None
+    pre_vote: LineEntry | None = None
+    left: LineEntry | None = None
+    handover: LineEntry | None = None
 
     @property
     def until_ns(self) -> int:
@@ -100,7 +100,7 @@ class Break:
 
     run: Run
     peer: str
-    errors: list[Entry]
+    errors: list[LineEntry]
     until_ns: int = NEVER
 
     @property
@@ -118,7 +118,7 @@ class Timeline:
     runs: list[Run] = field(default_factory=list)
     stays: list[Stay] = field(default_factory=list)
     breaks: list[Break] = field(default_factory=list)
-    probes: list[Entry] = field(default_factory=list)
+    probes: list[LineEntry] = field(default_factory=list)
     """The probes of peers that failed."""
 
     def run_at(self, at_ns: int) -> Run | None:
@@ -156,7 +156,7 @@ def read_timeline(log: MemberLog) -> Timeline:
     return timeline
 
 
-def _failed_probes(entries: Sequence[Entry]) -> Iterator[Entry]:
+def _failed_probes(entries: Sequence[LineEntry]) -> Iterator[LineEntry]:
     connected: dict[str, int] = {}
     for entry in entries:
         if entry.says in {Says.PEER_UP, Says.ELECTED}:
@@ -168,8 +168,8 @@ def _failed_probes(entries: Sequence[Entry]) -> Iterator[Entry]:
                 yield entry
 
 
-def _processes(entries: list[Entry]) -> list[list[Entry]]:
-    processes: list[list[Entry]] = []
+def _processes(entries: list[LineEntry]) -> list[list[LineEntry]]:
+    processes: list[list[LineEntry]] = []
     has_run = False
     for entry in entries:
         if entry.line.msg.startswith("server has ") and entry.says is Says.OTHER:
@@ -182,7 +182,7 @@ def _processes(entries: list[Entry]) -> list[list[Entry]]:
     return processes
 
 
-def _read_process(timeline: Timeline, run: Run, entries: Sequence[Entry]) -> None:
+def _read_process(timeline: Timeline, run: Run, entries: Sequence[LineEntry]) -> None:
     for entry in entries:
         if entry.says is Says.START:
             fields = entry.line.fields
@@ -199,7 +199,7 @@ def _read_process(timeline: Timeline, run: Run, entries: Sequence[Entry]) -> Non
             run.end = entry
 
 
-def _read_members(run: Run, entries: Sequence[Entry]) -> None:
+def _read_members(run: Run, entries: Sequence[LineEntry]) -> None:
     published = next((entry for entry in entries if entry.says is Says.PUBLISHED), None)
     run.is_replaying = run.is_begin_seen and published is None
     replayed_ns = published.at_ns if published else NEVER if run.is_begin_seen else run.since_ns + _REPLAY_NS
@@ -214,7 +214,7 @@ def _read_members(run: Run, entries: Sequence[Entry]) -> None:
                 run.config = config
 
 
-def _breaks(run: Run, entries: Sequence[Entry]) -> list[Break]:
+def _breaks(run: Run, entries: Sequence[LineEntry]) -> list[Break]:
     breaks: list[Break] = []
     current: dict[str, Break] = {}
     for entry in entries:
@@ -236,12 +236,12 @@ class _Follower:
     def __init__(self, own: str, run: Run) -> None:
         self._own, self._run = own, run
         self._stays: list[Stay] = []
-        self._ballot: Entry | None = None
-        self._pre_vote: Entry | None = None
-        self._first_leaving: Entry | None = None
+        self._ballot: LineEntry | None = None
+        self._pre_vote: LineEntry | None = None
+        self._first_leaving: LineEntry | None = None
         self._is_known = run.is_begin_seen
 
-    def read(self, entries: Sequence[Entry]) -> list[Stay]:
+    def read(self, entries: Sequence[LineEntry]) -> list[Stay]:
         for entry in entries:
             if entry.own or entry.says is Says.LATE_HEARTBEAT:
                 if not self._is_known:
@@ -249,7 +249,7 @@ class _Follower:
                 self._apply(entry)
         return self._stays
 
-    def _look_back(self, entry: Entry) -> None:
+    def _look_back(self, entry: LineEntry) -> None:
         """Infer the state in which a log without a start begins. Any change since then would have been logged."""
         run, first = self._run, self._first_leaving
         if first is None and entry.says in _LEAVING:
@@ -275,7 +275,7 @@ class _Follower:
         if first.says is not Says.HANDS_OVER:
             self._leave(first)
 
-    def _apply(self, entry: Entry) -> None:
+    def _apply(self, entry: LineEntry) -> None:
         says, run = entry.says, self._run
         if says in {Says.FOLLOWER, Says.PRE_CANDIDATE, Says.CANDIDATE, Says.LEADER, Says.ELECTED, Says.RAFT_START}:
             run.term = entry.term
@@ -292,11 +292,11 @@ class _Follower:
         if says in {Says.HANDS_OVER, Says.TAKES_OVER} and self._stays:
             self._stays[-1].handover = entry
 
-    def _leave(self, entry: Entry) -> None:
+    def _leave(self, entry: LineEntry) -> None:
         if self._stays and self._stays[-1].left is None:
             self._stays[-1].left = entry
 
-    def _follow(self, entry: Entry, leader: str) -> None:
+    def _follow(self, entry: LineEntry, leader: str) -> None:
         last = self._stays[-1] if self._stays else None
         if last is not None and last.left is None and (last.term, last.leader) == (entry.term, leader):
             return
@@ -310,7 +310,7 @@ class _Follower:
         self._stays.append(stay)
         self._set(entry, entry.term, leader)
 
-    def _set(self, entry: Entry, term: int, leader: str) -> None:
+    def _set(self, entry: LineEntry, term: int, leader: str) -> None:
         states = self._run.states
         if not states or states[-1][2:] != (term, leader):
             states.append((entry.at_ns, entry, term, leader))

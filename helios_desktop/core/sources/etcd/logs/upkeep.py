@@ -8,10 +8,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import Entry, Says
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
-from helios_desktop.core.sources.etcd.logs.reigns import FaultTimes, Past, Reign, in_series
-from helios_desktop.core.sources.etcd.logs.stops import Stop, Stops
+from helios_desktop.core.sources.etcd.logs.reigns import ClusterPast, FaultTimes, Reign, in_series
+from helios_desktop.core.sources.etcd.logs.stops import Downtime, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, is_deposed, is_split
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run
 
@@ -25,7 +25,9 @@ _FLAPPING_NS: Final = 60 * NS
 _FLAPPING_ELECTIONS: Final = 3
 
 
-def election_faults(past: Past, successions: list[Succession], losses: list[LoggedFault]) -> Iterator[LoggedFault]:
+def election_faults(
+    past: ClusterPast, successions: list[Succession], losses: list[LoggedFault]
+) -> Iterator[LoggedFault]:
     """Yield the transfers, and the elections that no loss of a member explains."""
     lost = FaultTimes(fault for fault in losses if fault.is_lost)
     elections = []
@@ -69,7 +71,7 @@ def _has_lost_quorum(reign: Reign) -> bool:
     return is_elected_again or (own is not None and own.left is not None and own.left.says is Says.STEPPED_DOWN)
 
 
-def restart_faults(past: Past, stops: Stops) -> Iterator[LoggedFault]:
+def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     """Yield the crash loops and the rolling restarts."""
     for member, own in stops.by_member.items():
         for series in _bursts([stop.fault(past) for stop in own], _CRASH_LOOP_RESTARTS, _CRASH_LOOP_NS):
@@ -94,16 +96,16 @@ def restart_faults(past: Past, stops: Stops) -> Iterator[LoggedFault]:
             yield LoggedFault("rolling_restart", tuple(sorted(counts)), row[0].since_ns, row[-1].until_ns, text, lines)
 
 
-def _is_rolling(one: Stop, following: Stop) -> bool:
+def _is_rolling(one: Downtime, following: Downtime) -> bool:
     are_planned = all(stop.is_orderly and stop.until_ns - stop.since_ns <= _PLANNED_NS for stop in (one, following))
     return are_planned and -NS <= following.since_ns - one.until_ns <= _RESTART_PAUSE_NS
 
 
-def membership_faults(past: Past) -> Iterator[LoggedFault]:
+def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
     """Yield the changes of the member list, and the members that were added but did not start."""
     runs = [run for timeline in past.timelines.values() for run in timeline.runs]
     end_ns = max((run.last_ns for run in runs), default=0)
-    edits: dict[tuple[Says, str], Entry] = {}
+    edits: dict[tuple[Says, str], LineEntry] = {}
     for edit in sorted((edit for run in runs for edit in run.edits), key=lambda edit: edit.at_ns):
         edits.setdefault((edit.says, edit.peer), edit)
     done = {}
@@ -132,7 +134,7 @@ def membership_faults(past: Past) -> Iterator[LoggedFault]:
         )
 
 
-def data_faults(past: Past) -> Iterator[LoggedFault]:
+def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
     """Yield the members that came back with an earlier term, forced clusters, and split brains."""
     for member, run, before in past.setbacks:
         start, name = run.raft_start or run.first, past.name(member)
