@@ -23,6 +23,7 @@ from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVE
 
 _NO_RESPONSE: Final = re.compile("timeout|deadline exceeded|no route to host|is unreachable|host is down")
 _CAMPAIGNS: Final = frozenset({Says.PRE_CANDIDATE, Says.CANDIDATE})
+_HUNG_NS: Final = 4 * NS
 _STARTING_CAMPAIGNS: Final = 4
 """A member that starts can campaign a few times before its connections are up."""
 
@@ -30,7 +31,7 @@ _STARTING_CAMPAIGNS: Final = 4
 def contact_faults(past: ClusterPast, successions: list[Succession], stops: list[LoggedFault]) -> list[LoggedFault]:
     """Return the faults of members without contact. `stops` explain the times in which a member did not run."""
     faults = _freezes(past, successions)
-    frozen = FaultTimes(faults)
+    frozen = FaultTimes(fault for fault in faults if fault.is_lost)
     for timeline in past.timelines.values():
         for gap in _gaps(timeline):
             fault = _cut_off(past, timeline, gap)
@@ -62,14 +63,14 @@ def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFau
 
 
 def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault]:
-    """Yield the freezes that a leader measured itself. It blames its disk, but a slow sync has its own line."""
+    """Yield the pauses that a leader measured itself. It blames its disk, but a slow sync has its own line."""
     log, timers, until_ns = timeline.log, past.timers(timeline.log.member_id), 0
     for entry in log.entries:
         if entry.says is not Says.LATE_HEARTBEAT or entry.at_ns - until_ns < NS:
             continue
         late_ns = heartbeat_pause_ns(entry)
         since_ns = entry.at_ns - late_ns
-        if late_ns < timers.shortest_ns + DELAY_NS or (log.next_written_ns(since_ns + NS) or 0) < entry.at_ns - NS:
+        if late_ns < timers.shortest_ns + DELAY_NS:
             continue
         stay = timeline.stay_at(since_ns + DELAY_NS)
         has_led = stay is None or (stay.leader == stay.member and stay.until_ns > entry.at_ns - NS)
@@ -78,10 +79,15 @@ def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault
         is_probable = late_ns < 3 * NS
         earlier = log.between(since_ns - 5 * NS, since_ns + DELAY_NS)
         is_just_slow = is_probable and any(one.says is Says.LATE_HEARTBEAT for one in earlier)
-        if has_led and not has_synced and not is_just_slow and log.covers(since_ns, entry.at_ns):
-            until_ns = entry.at_ns
-            text = f"{log.name} sent no heartbeat and logged nothing for {duration_text(late_ns)}."
+        if not has_led or has_synced or is_just_slow or not log.covers(since_ns, entry.at_ns):
+            continue
+        until_ns, pause = entry.at_ns, duration_text(late_ns)
+        if (log.next_written_ns(since_ns + NS) or 0) >= entry.at_ns - NS:
+            text = f"{log.name} sent no heartbeat and logged nothing for {pause}."
             yield _loss("frozen", log.name, (since_ns, until_ns), text, [entry], is_probable=is_probable)
+        elif late_ns >= _HUNG_NS:
+            text = f"{log.name} ran, but sent no heartbeat for {pause}. It does that while it waits for its disk."
+            yield LoggedFault("disk_hangs", (log.name,), since_ns, until_ns, text, (entry.line,), is_probable=True)
 
 
 def _loss(

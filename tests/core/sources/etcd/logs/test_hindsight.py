@@ -114,6 +114,11 @@ def test_a_freeze_during_a_sync_is_no_slow_disk() -> None:
     assert [(fault.cause, fault.is_probable) for fault in history.faults] == [("frozen", True)]
 
 
+def test_a_leader_that_logs_but_sends_no_heartbeat_probably_waits_for_its_disk() -> None:
+    faults = whole_history("disk-hangs-all").faults
+    assert [(fault.cause, fault.members, fault.is_probable) for fault in faults] == [("disk_hangs", ("n3",), True)]
+
+
 def test_a_member_whose_log_just_ends_is_not_stopped() -> None:
     files = {name: lines[:70] for name, lines in real_lines("paused-leader").items()}
     (history,) = histories_of(files)
