@@ -13,7 +13,9 @@ import random
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from dataclasses import dataclass
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final
 
 from helios_desktop.core.cluster.health import (
@@ -30,6 +32,9 @@ from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.journal.copying import Within
+from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
@@ -39,6 +44,8 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.given_files import as_recording, find_files
+from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, current_recording
 from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.system.tasks import in_background
 
@@ -56,11 +63,14 @@ __all__ = [
     "Question",
     "Reachability",
     "Reason",
+    "Recording",
+    "RecordingError",
     "Role",
     "Severity",
     "Writes",
     "connect",
     "event_record",
+    "read_recording",
 ]
 
 MAX_WAITING: Final = 10_000
@@ -188,6 +198,27 @@ async def connect(
     async with in_background(monitor.run(), "monitor") as running:
         await _wait_until_connected(monitor)
         yield Cluster(monitor, running)
+
+
+@dataclass(frozen=True)
+class Recording:
+    """What a recording or logs say. `remarks` are sentences about logs: what was read, and what is missing."""
+
+    incidents: tuple[Incident, ...]
+    remarks: tuple[str, ...]
+
+
+def read_recording(path: str | Path, *more: str | Path) -> Recording:
+    """Read a recording, or etcd's logs: files, folders, archives, or `-` for standard input. This blocks.
+
+    Raises `RecordingError`, whose text says why, and what to do.
+    """
+    with TemporaryDirectory(prefix="helios-") as scratch:
+        recording = as_recording(find_files([path, *more]), Path(scratch), lambda _done: None, lambda: False)
+        with current_recording(recording, time.time_ns(), lambda _done: None, lambda: False) as current:
+            incidents = tuple(row.incident for row in all_incident_rows(current, Within()))
+            with opened(current) as reader:
+                return Recording(incidents, read_manifest(reader).remarks)
 
 
 async def _wait_until_connected(monitor: Monitor) -> None:

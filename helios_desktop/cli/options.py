@@ -96,7 +96,6 @@ def out(meaning: str) -> Decorator:
     return click.option("--out", "path", metavar="FILE", type=FILE, required=True, callback=refuse_dash, help=meaning)
 
 
-recording: Final = click.argument("recording", type=FILE)
 json_lines: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object per line.")
 json_object: Final = click.option("--json", "as_json", is_flag=True, help="Print one JSON object.")
 periodic: Final = click.option(

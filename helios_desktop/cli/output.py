@@ -136,7 +136,7 @@ async def run_job(
     line = ProgressLine(err)
 
     def show(done: float) -> None:
-        line.show(f"helios-desktop: {activity} {share_text(int(done * 100))}")
+        line.show(f"helios-desktop: {activity} {share_text(int(done * 100)) if done else ''}".rstrip())
 
     try:
         with caught_signals(stopped.append):

@@ -1,8 +1,8 @@
-"""SOURCE and its options: a live cluster and how to sign in, the demo cluster, or a recording."""
+"""SOURCE and its options: a live cluster and how to sign in, the demo cluster, a recording, or logs."""
 
 import inspect
 import sys
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, fields, replace
 from functools import wraps
@@ -13,6 +13,7 @@ from urllib.parse import unquote
 import click
 from click.shell_completion import CompletionItem
 
+from helios_desktop.cli.file_arguments import LOGS_HELP, recording_of_logs, sort_files
 from helios_desktop.cli.options import Callback, combined, number
 from helios_desktop.cli.output import print_message
 from helios_desktop.cli.prompt import prompt_at
@@ -20,11 +21,12 @@ from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.connection_options import connection_options
 from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
-from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.journal.paths import RECORDING_SUFFIX
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.sources.address import etcd_endpoints
 from helios_desktop.core.sources.address_parser import is_link
+from helios_desktop.core.sources.registry import source_of_scheme
 from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
@@ -34,27 +36,31 @@ SOURCE_HELP: Final = (
     "by commas, or the name of a saved cluster. A password "
     "comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the keyring."
 )
-RECORDING_HELP: Final = "SOURCE can also be a recording: a name that ends in .helios, or any existing file."
+RECORDING_HELP: Final = f"SOURCE can also be a recording, or {LOGS_HELP}"
+_FILE_SUFFIXES: Final = frozenset({".log", ".gz", ".xz", ".tar", ".tgz", ".txt", SUFFIX})
+"""A name that ends like this is not taken for a host if there is no such file."""
 _FILE_URL: Final = "file://"
 
 
 @dataclass(frozen=True)
 class GivenSource:
-    """What SOURCE and its options stand for: a cluster, a recording, a `helios://` link, or nothing.
+    """What SOURCE and its options stand for: a cluster, a recording, logs, a `helios://` link, or nothing.
 
+    logs:        only the window gets them. Other commands get a temporary recording instead
     environment: passwords and tokens from the environment, by the names of their variables
     """
 
     cluster: SourceOptions = field(default_factory=SourceOptions)
     demo: DemoOptions = field(default_factory=DemoOptions)
     recording: Path | None = None
+    logs: tuple[Path, ...] = ()
     link: str = ""
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
 
     @property
     def is_given(self) -> bool:
-        """Whether there is a recording or a cluster. A link does not count: the user decides what to do with it."""
-        return self.recording is not None or self.cluster.is_given
+        """Whether there are files or a cluster. A link does not count: the user decides what to do with it."""
+        return self.recording is not None or bool(self.logs) or self.cluster.is_given
 
     def check_times(self, bounds: TimeRange, for_s: float | None) -> None:
         """Raise `click.UsageError` for a part of a live cluster, or `--for` with a recording."""
@@ -98,10 +104,16 @@ def _complete(context: click.Context, _argument: click.Parameter, incomplete: st
     return context.command.shell_complete(context, incomplete) or [CompletionItem(incomplete, type="file")]
 
 
+def _check_count(context: click.Context, _argument: click.Parameter, names: tuple[str, ...]) -> tuple[str, ...]:
+    if names[1:] and not context.resilient_parsing and not _is_file(names[0]):
+        raise click.UsageError(f"Got unexpected extra argument{'s' * bool(names[2:])} ({' '.join(names[1:])})")
+    return names
+
+
 # Apart from SOURCE, --connect and --endpoints, each is named like a field of `SourceOptions` or `DemoOptions`.
 _OPTIONS: Final = combined(
     [
-        click.argument("name", metavar="[SOURCE]", required=False, shell_complete=_complete),
+        click.argument("names", metavar="[SOURCE]", nargs=-1, callback=_check_count, shell_complete=_complete),
         click.option("--connect", metavar="SOURCE", help="A cluster, even if its name is that of a file or a command."),
         connection_options,
         click.option("--demo", "is_demo", is_flag=True, help="A simulated cluster."),
@@ -124,7 +136,16 @@ def optional_source_argument(callback: Callback) -> Callback:
 
 def source_argument(callback: Callback) -> Callback:
     """Add SOURCE and its options to a command, and pass them as `source`: a live cluster or a recording."""
-    return _with_source(callback, _require_source, f"{SOURCE_HELP} {RECORDING_HELP}")
+
+    async def with_logs(source: GivenSource, **values: Any) -> Any:
+        async with recording_of_logs(source.logs, values) as recording:
+            return await callback(source=GivenSource(recording=recording), **values)
+
+    @wraps(callback)
+    def with_recording(source: GivenSource, **values: Any) -> Any:
+        return (with_logs if source.logs else callback)(source=source, **values)
+
+    return _with_source(with_recording, _require_source, f"{SOURCE_HELP} {RECORDING_HELP}")
 
 
 def cluster_argument(callback: Callback) -> Callback:
@@ -134,15 +155,15 @@ def cluster_argument(callback: Callback) -> Callback:
 
 def _with_source(callback: Callback, check: Callable[[GivenSource], None], explanation: str) -> Callback:
     @wraps(callback)
-    def with_source(name: str | None, connect: str | None, endpoints: str | None, **values: Any) -> Any:
+    def with_source(names: Sequence[str], connect: str | None, endpoints: str | None, **values: Any) -> Any:
         if endpoints is not None:
-            if connect is not None or name not in {None, "etcd"}:
+            if connect is not None or list(names) not in ([], ["etcd"]):
                 raise click.UsageError("use either SOURCE or --endpoints, not both.")
-            name, connect = None, etcd_endpoints(endpoints)
+            names, connect = (), etcd_endpoints(endpoints)
         access = {one.name: values.pop(one.name) for one in fields(SourceOptions) if one.name != "name"}
         demo = {one.name: values.pop(one.name) for one in fields(DemoOptions) if one.name != "has_past"}
         given = {key: value for key, value in demo.items() if value is not None and value is not False}
-        source = _source(name, connect, SourceOptions(**access), DemoOptions(**given) if given else None)
+        source = _source(names, connect, SourceOptions(**access), DemoOptions(**given) if given else None)
         check(source)
         return callback(source=replace(source, environment=click.get_current_context().obj), **values)
 
@@ -150,11 +171,11 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
     return _OPTIONS(with_source)
 
 
-def _source(argument: str | None, connect: str | None, access: SourceOptions, demo: DemoOptions | None) -> GivenSource:
+def _source(names: Sequence[str], connect: str | None, access: SourceOptions, demo: DemoOptions | None) -> GivenSource:
     """Return what the values stand for. Raises `click.UsageError` for a combination that makes no sense."""
-    if argument is not None and connect is not None:
+    if names and connect is not None:
         raise click.UsageError("use either SOURCE or --connect, not both.")
-    name = argument if connect is None else connect
+    name = names[0] if names else connect
     if name is None:
         if access.is_demo and replace(access, allows_plain_text=False) != SourceOptions(is_demo=True):
             raise click.UsageError("--demo needs no authentication: leave out --user, the files and --tls-server-name.")
@@ -172,14 +193,14 @@ def _source(argument: str | None, connect: str | None, access: SourceOptions, de
         if has_access:
             raise click.UsageError("a link opens a dialog that asks for the login: leave out all other options.")
         return GivenSource(link=name)
-    recording = None if argument is None else _recording(name)
-    if recording is None:
+    if not names or not _is_file(name):
         return GivenSource(replace(access, name=name))
     if has_access:
         raise click.UsageError(
-            f"{recording} is a recording, which needs no authentication. For a cluster of that name, use --connect."
+            f"{name} is a recording or a log, which needs no authentication. For a cluster of that name, use --connect."
         )
-    return GivenSource(recording=recording)
+    recording, logs = sort_files([_file_name(one) for one in (name, *names[1:])])
+    return GivenSource(recording=recording, logs=logs)
 
 
 def _require_source(source: GivenSource) -> None:
@@ -199,19 +220,33 @@ def _require_cluster(source: GivenSource) -> None:
         raise click.UsageError(
             f"{source.recording} is a recording, but a cluster is needed. For a cluster of that name, use --connect."
         )
+    if source.logs:
+        raise click.UsageError(
+            f"{source.logs[0]} is a file or folder, but a cluster is needed. For a cluster of that name, use --connect."
+        )
 
 
-def _recording(name: str) -> Path | None:
-    """Return the recording that SOURCE names, or None if it names a cluster.
+def _file_name(name: str) -> str:
+    """A desktop passes the file that it opens as a `file://` URL."""
+    return unquote(name.removeprefix(_FILE_URL)) if name.startswith(_FILE_URL) else name
 
-    A desktop passes the file that it opens as a `file://` URL.
-    """
-    if name.startswith(_FILE_URL):
-        name = unquote(name.removeprefix(_FILE_URL))
-    if "://" in name:
-        return None
+
+def _is_file(name: str) -> bool:
+    """Return whether SOURCE names files, and not a cluster. A folder does not hide a cluster of the same name."""
+    name = _file_name(name)
+    if "://" in name or not name:
+        return False
     path = Path(name)
     with suppress(OSError, ValueError):  # too long for a file name, or with a null character
         if path.suffix == RECORDING_SUFFIX or path.is_file():
-            return path
-    return None
+            return True
+        looks_like_file = name == "-" or "*" in name or name.startswith(("/", "./", "../"))
+        if looks_like_file or path.suffix in _FILE_SUFFIXES or path.exists():
+            return not _is_cluster(name)
+    return False
+
+
+def _is_cluster(name: str) -> bool:
+    with suppress(SavedClusterError):
+        return name == "localhost" or source_of_scheme(name) is not None or SavedClusters().get(name) is not None
+    return False

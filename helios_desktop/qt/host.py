@@ -54,8 +54,8 @@ class AppInterface(Protocol):
     async def connect(self, config: ClusterConfig) -> str | None:
         """Open and show a cluster. Return None once it is connecting, or a sentence with the reason for a failure."""
 
-    async def open_recording(self, path: Path) -> str | None:
-        """Open a recording and show it with `MainWindow.show_replay`. Return None, or why it failed as a sentence.
+    async def open_recording(self, *paths: Path) -> str | None:
+        """Show a recording, or logs, with `MainWindow.show_replay`. Return None, or why it failed as a sentence.
 
         The live cluster continues. The window closes the replay when it shows something else.
         """

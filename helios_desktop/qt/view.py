@@ -97,6 +97,11 @@ class ViewContext(QObject):
         return isinstance(self._source, Replay)
 
     @property
+    def has_graphs(self) -> bool:
+        """False for logs, which have no measurements."""
+        return not self.state.has_hindsight
+
+    @property
     def node(self) -> str | None:
         """The node that the user opened."""
         return self._node

@@ -134,12 +134,15 @@ def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> N
     assert started("--demo").screenshot is None
 
 
-def test_helios_suffix_or_existing_file_is_a_recording(started: Callable[[str], desktop.StartOptions]) -> None:
-    Path("prod").write_text("any file")
-    Path("localhost").mkdir()
-    for name in ("absent.helios", "prod"):
-        assert started(name).request == OpenRequest(recording=Path(name), demo=WITH_PAST)
-    for line in ("localhost", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
+def test_source_can_be_a_recording_or_logs(started: Callable[[str], desktop.StartOptions]) -> None:
+    Path("prod").write_text("any file", encoding="utf-8")
+    for folder in ("localhost", "etcd", "night"):
+        Path(folder).mkdir()
+    assert started("absent.helios").request == OpenRequest(recording=Path("absent.helios"), demo=WITH_PAST)
+    for line in ("prod", "night", "./etcd", "-", "prod night"):
+        assert started(line).request == OpenRequest(logs=tuple(map(Path, line.split())), demo=WITH_PAST)
+    assert not started("-").request.can_be_forwarded
+    for line in ("localhost", "etcd", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
         assert started(line).request == OpenRequest(SourceOptions(name=line.split()[-1]), demo=WITH_PAST)
 
 

@@ -182,9 +182,9 @@ class FakeHost:
         self.configs.append(config)
         return self.error
 
-    async def open_recording(self, path: Path) -> str | None:
+    async def open_recording(self, *paths: Path) -> str | None:
         """Write it down."""
-        self.recordings.append(path)
+        self.recordings += paths
         return self.error
 
     def open(self, story: Story) -> OpenCluster:

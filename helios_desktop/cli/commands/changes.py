@@ -13,6 +13,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import SEVERITY_SIGNS
 from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.file_arguments import recording_argument
 from helios_desktop.cli.output import json_text, run_job, write_all
 from helios_desktop.cli.recordings import resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
@@ -39,10 +40,10 @@ class ChangesOptions:
 
 
 @shared.command("changes")
-@shared.recording
 @time_options.since_until
 @time_options.utc("Times in UTC instead of local time.")
 @shared.json_object
+@recording_argument
 async def command(
     *, recording: Path, since: Instant | None, until: Instant | None, zone: tzinfo | None, as_json: bool
 ) -> int:

@@ -1,10 +1,8 @@
 """`helios-desktop incidents`: what went wrong in a cluster, one line per incident."""
 
 import sys
-import tempfile
 from collections.abc import Callable
 from dataclasses import dataclass
-from itertools import chain
 from pathlib import Path
 from typing import TextIO
 
@@ -17,30 +15,23 @@ from helios_desktop.cli.output import Output, has_colours, json_text, print_mess
 from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.cluster.incidents import open_incident_events
-from helios_desktop.core.export.event_source import EventSource
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import Checked, checked_curves, what_was_checked
 from helios_desktop.core.export.report_reading import read_range
-from helios_desktop.core.journal.copying import Within
-from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event, summary
-from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
+from helios_desktop.core.model.incident_list import IncidentRow
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.saving import Creator, needs_rebuild, rebuild
-from helios_desktop.core.recordings.state_at import state_before
+from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, current_recording
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import IsCancelled, Progress
-from helios_desktop.core.system.version import program_version
 
 
 @dataclass(frozen=True)
@@ -60,7 +51,7 @@ class IncidentsOptions:
 async def command(
     *, source: GivenSource, as_json: bool, for_s: float | None, since: Instant | None, until: Instant | None
 ) -> int:
-    """Print the incidents of a recording or a cluster, one line per incident."""
+    """Print the incidents of a cluster, a recording or logs, one line per incident."""
     options = IncidentsOptions(as_json, for_s, TimeRange(since, until))
     source.check_times(options.bounds, for_s)
     out, err, colour = sys.stdout, sys.stderr, has_colours()
@@ -109,14 +100,13 @@ async def incidents_of_recording(
 
     def read(progress: Progress, is_cancelled: IsCancelled) -> tuple[list[IncidentRow], Checked | None]:
         within, job = resolve_range(path, options.bounds, None), Job(progress, is_cancelled)
-        with opened(path) as reader:
-            is_old = needs_rebuild(reader)
-        if not is_old:
-            return _read_and_check(path, within, job)
-        with tempfile.TemporaryDirectory(prefix="helios-") as folder:
-            copy = Path(folder) / path.name
-            rebuild(path, copy, Creator(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled)
-            return _read_and_check(copy, within, job)
+        with current_recording(path, now_ns, progress, is_cancelled) as current:
+            if rows := all_incident_rows(current, within):
+                return rows, None
+            with read_range(current, within.since_ns, within.until_ns, job) as recorded:
+                curves = checked_curves(recorded.span)
+                recorded.fill(curves, job)
+                return [], what_was_checked(recorded.summary, curves)
 
     rows, checked = await run_job(read, "reading", failures=(*SAVE_ERRORS, ExportCancelled), err=err)
     if not rows:
@@ -125,35 +115,6 @@ async def incidents_of_recording(
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
     write_all(line_stream(out, as_json=options.as_json, colour=colour), map(format_row, rows))
     return ExitCode.SUCCESS
-
-
-def _read_and_check(path: Path, within: Within, job: Job) -> tuple[list[IncidentRow], Checked | None]:
-    """Return the incidents, or else what was checked."""
-    if rows := _read(path, within):
-        return rows, None
-    with read_range(path, within.since_ns, within.until_ns, job) as recorded:
-        curves = checked_curves(recorded.span)
-        recorded.fill(curves, job)
-        return [], what_was_checked(recorded.summary, curves)
-
-
-def _read(path: Path, within: Within) -> list[IncidentRow]:
-    """Return the incidents that overlap the time range, oldest first. Raises `RecordingError`."""
-    with opened(path) as reader:
-        last_ns = reader.extent().last_ns or 0
-        ends_ns = [run.ended_ns for run in reader.runs() if run.ended_ns is not None]
-        # These began before the recording: it was trimmed, or retention has deleted their events.
-        begun = list(open_incident_events(state_before(reader)))
-    with EventSource(path).open(EventFilter(types=INCIDENT_TYPES)) as source:
-        events = chain(begun, (event for block in source.events() for event in block))
-        rows = incident_rows(events, [*ends_ns, last_ns])
-    since_ns, until_ns = within.since_ns, within.until_ns
-    return [
-        row
-        for row in sorted(rows, key=lambda row: row.incident.since_ns)
-        if (until_ns is None or row.incident.since_ns < until_ns)
-        and (since_ns is None or row.incident.since_ns + row.duration_ns >= since_ns)
-    ]
 
 
 def _formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[IncidentRow], str]:

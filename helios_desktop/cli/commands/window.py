@@ -5,7 +5,9 @@ import difflib
 import os
 import re
 import sys
+import time
 from collections.abc import Coroutine, Iterable
+from contextlib import nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
@@ -15,6 +17,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.file_arguments import recording_of_logs
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.sources.registry import SOURCES
@@ -107,7 +110,7 @@ def open_window(
         from helios_desktop.qt.app import desktop  # noqa: PLC0415 - see above
         from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - see above
     except ImportError as error:
-        if isinstance(error, ModuleNotFoundError) and source.cluster.name and not is_offscreen:
+        if isinstance(error, ModuleNotFoundError) and (source.cluster.name or _has_files(source)) and not is_offscreen:
             # A server that is reached with `ssh -X` has a display, but often no Qt.
             return _show_in_terminal(source, None)
         raise CommandError(ExitCode.FAILURE, _why_no_qt(error)) from None
@@ -117,7 +120,7 @@ def open_window(
         sentence = f"Cannot connect to the display {display}. Check that it is running, or use “{PROGRAM} tail”."
         raise CommandError(ExitCode.FAILURE, sentence)
     start = desktop.StartOptions(
-        OpenRequest(source.cluster, source.demo, source.recording, source.link),
+        OpenRequest(source.cluster, source.demo, source.recording, source.link, source.logs),
         source.resolve,
         theme,
         None if screenshot is None else desktop.Screenshot(screenshot, after_s or 5.0, size or (1280, 800)),
@@ -139,7 +142,7 @@ def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any,
     program = click.get_current_context().command
     if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
-    if not source.cluster.is_given:
+    if not source.is_given:
         advice = f"To watch a cluster in this terminal, specify it, or try “{PROGRAM} --demo”."
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. {advice}")
     return _show_in_terminal(source, for_s)
@@ -147,17 +150,42 @@ def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any,
 
 async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
+    if _has_files(source):
+        return await _show_files_in_terminal(source)
     from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
     from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
 
     async with open_cluster(source) as cluster:
         monitor = cluster.make_monitor(None)
         await monitor.run_past()
-        if not (is_interactive(sys.stdin, sys.stderr) and sys.stdout.isatty()) or os.environ.get("TERM") == "dumb":
+        if not _has_terminal():
             return await show_overview(monitor, for_s, out=sys.stdout, err=sys.stderr)
         from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
 
         return await show_terminal_view(monitor, sys.stderr, is_demo=source.cluster.is_demo)
+
+
+async def _show_files_in_terminal(source: GivenSource) -> int:
+    """Show the terminal view. If that is impossible, print the incidents."""
+    from helios_desktop.cli.commands import incidents  # noqa: PLC0415 - it loads numpy, which would delay --help
+
+    opening = recording_of_logs(source.logs, {}) if source.recording is None else nullcontext(source.recording)
+    async with opening as path:
+        if not _has_terminal():
+            return await incidents.incidents_of_recording(
+                path, incidents.IncidentsOptions(), now_ns=time.time_ns(), out=sys.stdout, err=sys.stderr, colour=False
+            )
+        from helios_desktop.cli.terminal.recording import show_recording_view  # noqa: PLC0415 - it needs Textual
+
+        return await show_recording_view(path)
+
+
+def _has_files(source: GivenSource) -> bool:
+    return source.recording is not None or bool(source.logs)
+
+
+def _has_terminal() -> bool:
+    return is_interactive(sys.stdin, sys.stderr) and sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
 
 
 def _why_no_qt(error: ImportError) -> str:

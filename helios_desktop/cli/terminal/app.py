@@ -169,7 +169,8 @@ class TerminalView(App[StopReason], inherit_bindings=False):
 
     def action_pause(self) -> None:
         """Freeze the view, or go live again."""
-        self._choices.paused = self._shown if self._choices.paused is None else None
+        can_pause = self._choices.paused is None and self._shown.first_ns is None
+        self._choices.paused = self._shown if can_pause else None
         self.repaint()
 
     async def action_inject_fault(self) -> None:

@@ -29,7 +29,7 @@ _HEADROOM: Final = 4 / 3
 """Keeps the graphs of the members apart."""
 _LOG_RATIO: Final = 20
 """The scale is logarithmic if the peak is this many times the median."""
-_TICK_STEPS_S: Final = (10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600)
+_TICK_STEPS_S: Final = (10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400)
 _DOTS: Final = ((0, 0x40, 0x44, 0x46, 0x47), (0, 0x80, 0xA0, 0xB0, 0xB8))
 """The bits of a column that is zero to four dots high, in the left and in the right half of a cell."""
 _TEXTS: Final[Mapping[str, Callable[[float | None], str]]] = {
@@ -149,6 +149,10 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
         return [*(line(" " * label_width, row) for row in above), line(left(label, label_width), last, *values)]
 
     headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("NOW", "PEAK"))
+    # The series of the leader comes first. The highest rate of a column would hide that writes stopped.
+    rates = next((series for key, series in moment.series.items() if key.kind == "commit_rate"), None)
+    if moment.first_ns is not None:
+        headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("END", "PEAK" * bool(shown or rates)))
     rows = [
         line(" " * label_width, (_tick_labels(axis), FAINT), *headings),
         line(left(("Leader", QUIET), label_width), _leader_lane(moment, axis), _leader_now(moment)),
@@ -158,8 +162,8 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
         colour = colours[member.id].dark
         label = f"  {moment.name_of(member.id, label_width - 3)}", colour
         rows += plot(label, one, scale(one.values), colour, graph, is_live=moment.is_live and not member.is_lost)
-    # The series of the leader comes first. The highest rate of a column would hide that writes stopped.
-    rates = next((series for key, series in moment.series.items() if key.kind == "commit_rate"), None)
+    if rates is None and moment.first_ns is not None:
+        return rows
     commits = trace(rates, axis, is_mean=True)
     shares = commits.values / (commits.peak or 1)
     return rows + plot(("Commits", QUIET), commits, shares, QUIET, MemberGraph("", "/s", {}), is_live=moment.is_live)

@@ -4,13 +4,14 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final
 
+from msgspec.structs import replace
 from textual.content import Content
 
 from helios_desktop.cli.terminal.cells import CRITICAL, FAINT, QUIET, STRONG, WARNING, left, line, spread, wrapped
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.advice import cluster_steps
 from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.incident_story import incident_story
+from helios_desktop.core.cluster.incident_story import EvidenceLine, incident_story
 from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
@@ -24,7 +25,7 @@ _SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
 def incident_row(moment: Moment, incident: Incident, width: int) -> Content:
     """Return when an incident began, what happened, and for how long."""
     is_open = incident in moment.state.open_incidents
-    is_lasting = is_open and (moment.is_live or moment.health.level is not Health.UNKNOWN)
+    is_lasting = is_open and moment.first_ns is None and (moment.is_live or moment.health.level is not Health.UNKNOWN)
     colour = _COLOURS.get(incident.severity, QUIET) if is_lasting else FAINT
     if incident.until_ns is not None:
         has_duration = "{duration}" in incident.phrases[1]
@@ -58,6 +59,10 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
         text = line(moment.names.shorten(what), (moment.names.shorten(f" {more}".rstrip()), QUIET))
         return wrapped(text, width, (indent, FAINT))
 
+    def evidence(one: EvidenceLine) -> list[Content]:
+        cited = wrapped(line((one.citation, FAINT)), width, "    ") if one.citation else []
+        return statement(one.what, one.more, "- ") + cited
+
     def advice(steps: Sequence[Step]) -> list[list[Content]]:
         return [[*statement(step.what, step.why, "- "), *_command_rows(step.command, width)] for step in steps]
 
@@ -70,7 +75,11 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
             *_section("Evidence", (statement(text, indent="- ") for text in reasons)),
             *_section("What to do", advice(cluster_steps(moment.state, lambda at_ns: time_text(at_ns, None)))),
         ]
-    story = incident_story(incident, moment.state, None)
+    if moment.first_ns is None:
+        story = incident_story(incident, moment.state, None)
+    else:
+        last_ns = moment.now_ns if incident in moment.state.open_incidents else None
+        story = incident_story(incident, replace(moment.state, open_incidents=()), None, last_ns)
     marks = (statement(one.what, one.more, f"{time_text(one.at_ns, None)}  ") for one in story.marks)
     return [
         *wrapped(line((moment.names.shorten(story.title), STRONG), (f" {story.duration}", QUIET)), width),
@@ -78,7 +87,7 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
         *([line(), *statement(story.why)] if story.why else []),
         *_section("Impact on writes", [statement(*story.impact)] if story.impact.what else []),
         *_section("Timeline", marks),
-        *_section("Evidence", (statement(one.what, one.more, "- ") for one in story.evidence)),
+        *_section("Evidence", map(evidence, story.evidence)),
         *_section("What to do", advice(story.steps)),
     ]
 

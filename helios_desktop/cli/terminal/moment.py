@@ -1,5 +1,6 @@
 """What the terminal view shows at one moment."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Final
@@ -16,6 +17,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+from helios_desktop.core.recordings.replay import Replay
 
 MAX_ROWS: Final = 500
 """How many incidents are kept, and how many events."""
@@ -27,6 +29,7 @@ class Moment:
     """A cluster at `now_ns`. Only `series` keeps growing, so later samples must be ignored.
 
     incidents, events: newest first, the incidents that last before all others; no periodic messages
+    first_ns:          when the recording begins, of which this is the end; None for a live cluster
     """
 
     name: str
@@ -36,6 +39,7 @@ class Moment:
     now_ns: int
     incidents: tuple[Incident, ...]
     events: tuple[Event, ...]
+    first_ns: int | None = None
 
     @cached_property
     def health(self) -> ClusterHealth:
@@ -71,14 +75,17 @@ class Moment:
 
 
 class Moments:
-    """Reads the present of a cluster. It keeps incidents and events longer than the log does."""
+    """Reads the present of a cluster. It keeps incidents and events longer than the log does.
 
-    def __init__(self, source: ClusterSource) -> None:
+    incidents, events: all those of a replay, oldest first, since its log has only the last ones
+    """
+
+    def __init__(self, source: ClusterSource, incidents: Sequence[Incident] = (), events: Sequence[Event] = ()) -> None:
         self._source = source
-        self._log: EventLog | None = None
-        self._next = 0
-        self._incidents: dict[tuple[str, int], Incident] = {}
-        self._events: tuple[Event, ...] = ()
+        self._log: EventLog | None = source.log if events else None
+        self._next = source.log.end
+        self._incidents = {one.key: one for one in incidents}
+        self._events = tuple(reversed(events))
 
     def take(self) -> Moment:
         """Return the present."""
@@ -91,4 +98,5 @@ class Moments:
         incidents = sorted(known.values(), key=lambda one: (one not in state.open_incidents, -one.since_ns))[:MAX_ROWS]
         self._incidents = {one.key: one for one in incidents}
         name, label = source.config.name, environment_of(source)
-        return Moment(name, label, state, source.series, source.now_ns(), tuple(incidents), self._events)
+        first_ns = source.first_ns if isinstance(source, Replay) else None
+        return Moment(name, label, state, source.series, source.now_ns(), tuple(incidents), self._events, first_ns)

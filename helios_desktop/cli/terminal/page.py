@@ -14,8 +14,9 @@ from helios_desktop.cli.terminal.members import member_rows
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import DemoAccess
-from helios_desktop.core.model.formatting import age_text, time_text
+from helios_desktop.core.model.formatting import age_text, date_text, time_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import NS
 
 RANGES: Final = ((600, "10 minutes"), (3600, "hour"), (60, "minute"), (300, "5 minutes"))
 _TALL: Final = 30
@@ -75,7 +76,7 @@ def listed(moment: Moment) -> list[Incident | None]:
     """Return the rows of the list. None stands for the present, if no incident can explain it."""
     return (
         [None, *moment.incidents]
-        if moment.health.level is Health.UNKNOWN or not moment.incidents
+        if (moment.health.level is Health.UNKNOWN and moment.first_ns is None) or not moment.incidents
         else [*moment.incidents]
     )
 
@@ -114,7 +115,7 @@ def page(moment: Moment, choices: Choices, notices: Sequence[str], width: int, h
         panels = graphs + _incidents(moment, choices, width, room - len(graphs))
         keys = [("↑↓", "Select")] * (len(listed(moment)) > 1) + [("Enter", "Why?"), ("e", "Events")]
         if graphs:
-            keys += [("g", "Graph")] * (len(member_graphs(moment, RANGES[choices.range][0])) > 1) + [("r", "Range")]
+            keys += [("g", "Graph")] * (len(member_graphs(moment, _range(moment, choices)[0])) > 1) + [("r", "Range")]
     else:
         title, rows = _text_panel(moment, choices, inner)
         hidden = max(0, len(rows) - room + 2)
@@ -125,7 +126,8 @@ def page(moment: Moment, choices: Choices, notices: Sequence[str], width: int, h
         keys += [("↑↓", "Scroll")] * bool(hidden)
     if fault := next_fault(moment, choices):
         keys.append(("s", fault[0]))
-    keys += [("p", "Pause" if choices.paused is None else "Go live"), ("?", "Help"), ("q", "Quit")]
+    keys += [("p", "Pause" if choices.paused is None else "Go live")] * (moment.first_ns is None)
+    keys += [("?", "Help"), ("q", "Quit")]
     return [*(top + panels)[: max(0, height - 1)], _key_bar(keys, width)]
 
 
@@ -141,6 +143,8 @@ def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> 
     room = max(_MIN_NAME_WIDTH, inner - title.cell_length - label.cell_length - 2)
     cluster = line(label, left((moment.name, STRONG), min(cells.widest([moment.name]), room)))
     status = ("Paused", "bold reverse") if is_paused else ("● Live" if moment.is_live else "No data", quiet)
+    if moment.first_ns is not None:
+        status = f"At the end, {date_text(moment.now_ns, None)}", quiet
     clock = line(status, (f"  {time_text(moment.now_ns, None, with_zone=is_tall)}", quiet))
     detail = line(moment.names.shorten(health.detail))
     first = wrapped(detail, inner - clock.cell_length - 4)[0]
@@ -157,24 +161,35 @@ def _at_most(count: int, text: Content, width: int, indent: str) -> list[Content
     return rows
 
 
+def _range(moment: Moment, choices: Choices) -> tuple[int, str]:
+    """Return the seconds that the graphs show, and their title. For a recording, the first choice is all of it."""
+    if moment.first_ns is not None and not choices.range:
+        length_ns = moment.now_ns - moment.first_ns
+        return length_ns // NS + 1, f"All {age_text(length_ns)}"
+    range_s, name = RANGES[choices.range]
+    return range_s, f"Last {name}"
+
+
 def _graphs(moment: Moment, choices: Choices, width: int, room: int) -> list[Content]:
     """Return the panel of the graphs, with room left for the incidents; nothing if it does not fit."""
     if width < _MIN_GRAPH_WIDTH or room < _MIN_GRAPH_HEIGHT + _MIN_LIST_HEIGHT - 1:
         return []
-    range_s, range_name = RANGES[choices.range]
-    graphs = member_graphs(moment, range_s) or [MemberGraph("No measurements of the members", "", {})]
+    range_s, range_name = _range(moment, choices)
+    absence = "Logs have no measurements" if moment.state.has_hindsight else "No measurements of the members"
+    graphs = member_graphs(moment, range_s) or [MemberGraph(absence, "", {})]
     graph = graphs[choices.graph % len(graphs)]
     count, fixed = sum(one.id in graph.series for one in moment.members) + 1, FIXED_ROWS + 2
     rows_each = max(1, min(_MAX_ROWS_PER_GRAPH, (room - fixed - 2 * _MIN_LIST_HEIGHT) // max(count, 4)))
     height = max(FIXED_ROWS + 2, min(FIXED_ROWS + count * rows_each, room - _MIN_LIST_HEIGHT - 2))
     rows = graph_rows(moment, graph, range_s, width - cells.BOX_MARGIN, height)
-    return box(f"Last {range_name}", "", rows, width, len(rows) + 2)
+    return box(range_name, "", rows, width, len(rows) + 2)
 
 
 def _incidents(moment: Moment, choices: Choices, width: int, height: int) -> list[Content]:
     selected, inner, rows = selected_row(moment, choices), width - cells.BOX_MARGIN - 2, []
     first = max(0, selected - height + 3)
     present = "The health is unknown." if moment.health.level is Health.UNKNOWN else "No incident was seen so far."
+    present = present if moment.first_ns is None else "No incidents."
     for number, incident in enumerate(listed(moment)[first : first + height - 2], first):
         row = left((present, QUIET), inner) if incident is None else incident_row(moment, incident, inner)
         rows.append(line("› ", row).stylize_before(RAISED) if number == selected else line("  ", row))

@@ -101,7 +101,7 @@ class _Session:
             self._view.hidden.set()
 
     async def _show(self) -> None:
-        moments, is_ascii, reason = Moments(self._monitor), _is_ascii(self._err), None
+        moments, is_ascii, reason = Moments(self._monitor), is_ascii_terminal(self._err), None
         try:
             await self._has_news.wait()
             while reason is None:
@@ -112,7 +112,7 @@ class _Session:
                     if self._questions:
                         continue  # the lock is fair, so they are asked first
                     view = self._view = TerminalView(moments, self._choices, self._notices, is_ascii=is_ascii)
-                    with _lent_to_textual(self._err):
+                    with lent_to_textual(self._err):
                         # Without the mouse, the terminal still selects text, such as a command.
                         reason = await view.run_async(mouse=False)
                 if view.error is not None:
@@ -123,14 +123,15 @@ class _Session:
             self._watch.stop(CommandResult(reason or StopReason.FINISHED))
 
 
-def _is_ascii(stream: TextIO) -> bool:
+def is_ascii_terminal(stream: TextIO) -> bool:
+    """Return whether the terminal can show only ASCII."""
     # Python writes UTF-8 in the C locale, too. The fonts of the Linux console have no braille.
     locale = os.environ.get("LC_ALL") or os.environ.get("LANG")
     return not is_utf_8(stream) or locale in ("C", "POSIX") or os.environ.get("TERM") == "linux"
 
 
 @contextmanager
-def _lent_to_textual(err: TextIO) -> Iterator[None]:
+def lent_to_textual(err: TextIO) -> Iterator[None]:
     """Let Textual draw on `err`, and remove its signal handlers afterwards, which would open a closed view again.
 
     It writes to `sys.__stderr__` in a thread. If the terminal is closed, an error there would block the exit.

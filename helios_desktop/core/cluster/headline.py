@@ -126,7 +126,7 @@ def _without_logged_problem(facts: Facts) -> tuple[Health, str, str]:
         return Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}"
     missing = [node for node in facts.members if node not in evidence.valid]
     unknown = [f"There is no log of {members_text(missing)} for this time."] if missing else []
-    return Health.UNKNOWN, "No problem in the logs", " ".join([f"{leader} is leader.", *unknown, facts.writes.text])
+    return Health.UNKNOWN, "No fault logged", " ".join([f"{leader} is leader.", *unknown, facts.writes.text])
 
 
 def _doubt_about_clients(evidence: Evidence, node: str) -> str:

@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import Zone, age_text, minute_text, time_text
 from helios_desktop.core.model.incident import NOTICEABLE_S, Clue, Ending, Incident, Outage
-from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.observation import Kind, Observation, log_line_text
 from helios_desktop.core.model.sentences import as_sentence, in_past_tense, members_text, plural
 from helios_desktop.core.model.timestamps import NS
 
@@ -56,6 +56,16 @@ class EvidenceLine(NamedTuple):
     more: str = ""
     source: str = ""
     message: Observation | None = None
+
+    @property
+    def quote(self) -> str:
+        """The beginning of the log line that shows it; "" for any other message."""
+        return "" if self.message is None else log_line_text(self.message)
+
+    @property
+    def citation(self) -> str:
+        """That line after its file and number; "" for any other message."""
+        return f"{self.source}: {quote}" if (quote := self.quote) else ""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -97,7 +107,7 @@ class IncidentStory:
         sections = {
             "Impact on writes": [_joined(*self.impact)],
             "Timeline": [f"{time_text(at_ns, self.zone)} {_joined(what, more)}" for at_ns, what, more in self.marks],
-            "Evidence": [_joined(one.what, one.more) for one in self.evidence],
+            "Evidence": [f"{_joined(one.what, one.more)}\n    {one.citation}".rstrip() for one in self.evidence],
             "What to do": [
                 _joined(step.what, step.why) + (f"\n    {step.command}" if step.command else "") for step in self.steps
             ],
@@ -147,7 +157,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         marks=() if rule is None else _marks(incident, rule, later_ns, state),
         evidence=_evidence(incident, state),
         steps=(*(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps),
-        graphs=_graphs(incident, rule, state),
+        graphs=() if incident.is_logged else _graphs(incident, rule, state),
         is_about_network=rule is not None and rule.is_about_network,
         zone=zone,
     )
@@ -361,12 +371,14 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
     alike: dict[str, list[Clue]] = {}
     for clue in sorted((one for one in incident.clues if one.text and is_shown(one)), key=order):
         alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
-    lines = []
+    lines: list[EvidenceLine] = []
     for first, *others in alike.values():
         what, stop, more = in_past_tense(incident.worded(first.text), (*incident.nodes, *state.members)).partition(". ")
         if names := sorted({one.node for one in others} - {first.node, ""}):
             more = f"{more} The same goes for {members_text(names)}.".lstrip()
-        lines.append(EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message))
+        line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message)
+        if not (line.quote and any(one.source == line.source for one in lines)):
+            lines.append(line)
     return tuple(lines[:MAX_EVIDENCE])
 
 

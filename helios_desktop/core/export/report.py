@@ -55,6 +55,7 @@ _NAME_LENGTH: Final = 18
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _NOTABLE: Final = frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL})
+_FROM_LOGS: Final = "Source: logs, which show faults and elections, but no metrics, and no writes that worked"
 _PARTS_PER_WRITE: Final = 100
 _SIGNS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
@@ -159,8 +160,10 @@ def _template_values(
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": sorted(shown, key=lambda line: line.at_ns),
         "more_lines": len(lines) - len(shown),
-        "source": _source_text(sessions, missing, summary.end.server),
+        "source": _FROM_LOGS if summary.end.has_hindsight else _source_text(sessions, missing, summary.end.server),
         "checked": checked,
+        "remarks": manifest.remarks[:MAX_ROWS],
+        "has_hindsight": summary.end.has_hindsight,
         "blind_spot": summary.end.health.blind_spot,
         "events_note": note,
         "events": events,
@@ -287,10 +290,8 @@ def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], se
 
 
 def _origin_text(source: Path, manifest: Manifest, clock: Clock) -> str:
-    return (
-        f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. "
-        f"Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
-    )
+    recorded = f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. " * (not manifest.remarks)
+    return f"{recorded}Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
 
 
 # --- HTML -------------------------------------------------------------------------------------------------------------

@@ -375,11 +375,16 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         if story is not None and node in story.incident.nodes and all(bar.kind != "lost" for bar in bars):
             add_bar(bars, "affected", story.span_ns, span, clock, story.label)
     colours, during = member_colours(nodes), None if story is None else story.span_ns
+    if summary.end.has_hindsight:  # without graphs, nothing else would show the outages
+        stops = [bar for bar in _shades(summary, span, clock) if bar.kind == "stop"]
+        for bar in stops:
+            bar.kind, bar.text = "lost", bar.title.rpartition(", ")[2]
+        lanes += [("No writes", stops)] * bool(stops)
     graphs = [found for key in curves.keys if (found := graph(key, curves, summary.end, colours, during))]
     marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]
     return Chart(
         lanes,
-        len(nodes) - len(lanes),
+        max(0, len(nodes) - MAX_LANES),
         graphs,
         _shades(summary, span, clock),
         time_ticks(span, clock),

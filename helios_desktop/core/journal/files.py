@@ -8,7 +8,7 @@ import os
 import shlex
 import sqlite3
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
@@ -70,6 +70,15 @@ def open_reader(path: Path) -> JournalReader:
             return reader
     except FAILURES as error:
         raise unreadable(path, error) from error
+
+
+def is_database(path: Path) -> bool:
+    """Return whether a file begins like a recording or a journal. A pipe is not read."""
+    with suppress(OSError, ValueError):
+        if path.is_file():
+            with path.open("rb") as file:
+                return file.read(len(_MAGIC)) == _MAGIC
+    return False
 
 
 def check_recording(path: Path) -> None:

@@ -25,6 +25,8 @@ MAX_SLOWDOWN: Final = 2
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
 """The `observer` of ticks, which come from the monitor itself."""
+_NOT_QUOTED: Final = frozenset({"level", "ts", "msg", "local-member-id"})
+_MAX_QUOTE: Final = 160
 
 
 class Kind(StrEnum):
@@ -206,3 +208,16 @@ def tick(at_ns: int, clock_change: ClockChange | None = None) -> Observation:
 def clock_change(observation: Observation) -> ClockChange | None:
     """Return how the clock was corrected before a tick; None if it was not. Raises `msgspec.MsgspecError`."""
     return _decode_clock_change(observation.text) if observation.text else None
+
+
+def log_line_text(observation: Observation) -> str:
+    """Return the message of a log line and its first fields, on one line; "" for any other observation."""
+    if observation.kind is not Kind.LOG:
+        return ""
+    try:
+        line = msgspec.json.decode(observation.text, type=dict[str, object])
+    except (msgspec.DecodeError, RecursionError, UnicodeError):
+        return ""
+    fields = (f"{key}={value}" for key, value in line.items() if key not in _NOT_QUOTED and not isinstance(value, dict))
+    text = " ".join(" ".join([str(line.get("msg", "")), *fields]).split())
+    return text if len(text) <= _MAX_QUOTE else f"{text[:_MAX_QUOTE]}…"

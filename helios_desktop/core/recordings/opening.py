@@ -59,11 +59,13 @@ class Opener:
         """
         found = await in_thread(lambda: self._find_readable(path, now_ns))
         try:
-            return await open_replay(found.path, target_of(found.manifest, path), found.at_ns), found.sentence
+            replay = await open_replay(found.path, target_of(found.manifest, path), found.at_ns)
         except EmptyError:
             raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:
             raise unreadable(path, error) from error
+        replay.remarks = found.manifest.remarks
+        return replay, found.sentence
 
     def _find_readable(self, path: Path, now_ns: int) -> _Readable:
         try:

@@ -58,6 +58,7 @@ class Replay:
     All methods must be called on the event loop.
 
     first_ns, last_ns: the time range. If the journal is still being written, `refresh_end` updates it
+    remarks:           those of its manifest, if it was made from logs
     speed:             the playback speed, 1.0 for real time
     jumped:            called when `log` and `series` have been replaced
     moved:             called when the time has changed, or playing has stopped
@@ -76,6 +77,7 @@ class Replay:
         self.config = config
         self.first_ns = first_ns
         self.last_ns = last_ns
+        self.remarks: tuple[str, ...] = ()
         self.speed = 1.0
         self.jumped: Callable[[], None] = lambda: None
         self.moved: Callable[[], None] = lambda: None

@@ -6,7 +6,7 @@ import os
 import sys
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -85,7 +85,7 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
     app.setApplicationName(PROGRAM)
     app.setDesktopFileName(PROGRAM)
     instance = None if start.screenshot else SingleInstance(journal_folder().parent)
-    if instance is not None and instance.forward(start.request):
+    if instance is not None and start.request.can_be_forwarded and instance.forward(start.request):
         print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
         return 0
     load_fonts()
@@ -149,8 +149,8 @@ async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Cor
     """Open what the command line specifies, or restore the last session. Return when the window is closed."""
     window = host.window
     request = start.request
-    if request.recording is not None:
-        await _replay(request.recording, host)
+    if request.files:
+        await _replay(request.files, host)
     elif request.source.is_given:
         await _open(start, host)
     elif request.link:
@@ -158,7 +158,7 @@ async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Cor
     if start.screenshot is not None:
         await asyncio.sleep(start.screenshot.after_s)
         _save_picture(window, start.screenshot.path)
-    elif request.recording is not None or request.source.is_given or request.link:
+    elif request.files or request.source.is_given or request.link:
         # This start opens only what the command line specifies. The next plain start restores the last session.
         await window.wait_closed()
     else:
@@ -180,8 +180,8 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
     """Open what another start asked for, and bring the window to the front."""
     window = host.window
     try:
-        if request.recording is not None:
-            window.say(await host.show_recording(request.recording))
+        if request.files:
+            window.say(await host.show_recording(*request.files))
         elif request.source.is_demo:
             program.demo_options = request.demo
             host.show(await program.fleet.open_demo())
@@ -212,10 +212,10 @@ async def _leave_empty(_question: Question) -> str:
     return ""
 
 
-async def _replay(path: Path, host: WindowHost) -> None:
-    """Show the recording on the command line. Raises `StartError` if it cannot be opened."""
+async def _replay(paths: Sequence[Path], host: WindowHost) -> None:
+    """Show the recording or the logs on the command line. Raises `StartError` if they cannot be opened."""
     try:
-        sentence = await host.show_recording(path)
+        sentence = await host.show_recording(*paths)
     except RecordingError as error:
         raise StartError(str(error)) from None
     if sentence:

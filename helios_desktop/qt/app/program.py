@@ -47,6 +47,7 @@ class Program:
         self.ask_for: Callable[[ClusterConfig], Ask] | None = None
         """Returns how to ask the user on behalf of a cluster. None leaves that to its configuration."""
         self._limits = limits
+        self.scratch = scratch
         self._opener = Opener(scratch)
 
     async def open_recording(self, path: Path) -> tuple[Replay, str]:

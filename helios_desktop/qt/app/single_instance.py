@@ -16,6 +16,7 @@ from msgspec import Struct
 from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
 from helios_desktop.core.config.resolve import SourceOptions
+from helios_desktop.core.recordings.given_files import STANDARD_INPUT
 from helios_desktop.core.system.version import PROGRAM
 from helios_gateway.demo.demo_cluster import DemoOptions
 
@@ -32,6 +33,17 @@ class OpenRequest(Struct, frozen=True):
     demo: DemoOptions = DemoOptions()
     recording: Path | None = None
     link: str = ""
+    logs: tuple[Path, ...] = ()
+
+    @property
+    def files(self) -> tuple[Path, ...]:
+        """The recording, or the logs."""
+        return self.logs if self.recording is None else (self.recording,)
+
+    @property
+    def can_be_forwarded(self) -> bool:
+        """False for standard input or a pipe, which only this process can read."""
+        return all(path != STANDARD_INPUT and (path.is_file() or path.is_dir()) for path in self.logs)
 
     def encode(self) -> bytes:
         """Return the request as JSON for another process: with absolute paths, and without the files of secrets."""

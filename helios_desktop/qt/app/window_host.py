@@ -1,5 +1,6 @@
 """Connects the window to the program: opens clusters and recordings, and decides which one is shown."""
 
+from functools import partial
 from pathlib import Path
 
 from PySide6.QtCore import QSettings
@@ -8,13 +9,15 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.recorded import saved_journal
+from helios_desktop.core.recordings.given_files import as_recording, only_recording
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionRestore
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import Theme
+from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import why_no_demo
 
@@ -98,21 +101,29 @@ class WindowHost:
         self.show(await self._program.fleet.open(config))
         return None
 
-    async def open_recording(self, path: Path) -> str | None:
-        """Show a recording. Return a message if it cannot be opened or is incomplete."""
+    async def open_recording(self, *paths: Path) -> str | None:
+        """Show a recording, or logs. Return a message if that fails, or if the recording is incomplete."""
         try:
-            return await self.show_recording(path) or None
+            return await self.show_recording(*paths) or None
         except RecordingError as error:
             return str(error)
 
-    async def show_recording(self, path: Path) -> str:
-        """Show a recording. Return a message about missing parts, "" if it is complete. Raises `RecordingError`."""
+    async def show_recording(self, *paths: Path) -> str:
+        """Show a recording, or logs. Return a message about missing parts, or "". Raises `RecordingError`."""
+        window = self.window
+        path = recording = only_recording(paths)
+        if path is None:
+            read = partial(as_recording, paths, self._program.scratch)
+            try:
+                path = await ProgressDialog("Reading logs", window).run(read, lambda: window.is_closed)
+            except CancelledError:
+                return ""
         replay, sentence = await self._program.open_recording(path)
-        if self.window.is_closed:
+        if window.is_closed:
             await replay.close()
         else:
-            self.window.show_replay(replay, path)
-            self.window.incidents.show_worst()
+            window.show_replay(replay, recording)
+            window.incidents.show_worst()
         return sentence
 
     def show(self, opened: OpenCluster) -> None:

@@ -22,7 +22,15 @@ _SSH_COMMAND: Final = re.compile(r"\A\s*ssh +")
 
 
 @dataclass(frozen=True)
-class ConnectChoice:
+class Choice:
+    """A button at the top of the dialog."""
+
+    title: str
+    subtitle: str
+
+
+@dataclass(frozen=True)
+class ConnectChoice(Choice):
     """One kind of cluster, and the way to it.
 
     label, example, hint: before, in and below the field for the addresses
@@ -32,8 +40,6 @@ class ConnectChoice:
     qualify:              returns an address with the scheme that makes it one of this kind
     """
 
-    title: str
-    subtitle: str
     label: str
     example: str
     hint: str
@@ -99,6 +105,8 @@ SSH: Final = ConnectChoice(
     qualify=lambda text: text if "://" in text else f"ssh://{text}",
 )
 CHOICES: Final = (GATEWAY, ETCD, SSH)
+LOGS: Final = Choice("Log files", "For a past etcd incident")
+"""It has no addresses, so `LogFiles` replaces the form."""
 
 
 def choice_of(addresses: Sequence[Address]) -> ConnectChoice:

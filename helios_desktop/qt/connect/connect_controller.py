@@ -5,6 +5,7 @@ import dataclasses
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
+from pathlib import Path
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -79,6 +80,13 @@ class ConnectController:
                 "Ctrl+N",
                 synonyms="add new login url",
             ),
+            Action(
+                "cluster.logs",
+                "Open lo&g files…",
+                self.ask_for_logs,
+                MenuSection.CLUSTERS,
+                synonyms="etcd logs journalctl import past incident",
+            ),
         )
 
     def start_demo(self) -> None:
@@ -88,6 +96,10 @@ class ConnectController:
     def ask(self) -> None:
         """Ask for a cluster, and watch it."""
         self._start(partial(self._ask_and_connect, None))
+
+    def ask_for_logs(self) -> None:
+        """Ask for log files, and show them."""
+        self._start(partial(self._ask_and_connect, None, logs=()))
 
     def ask_about(self, address: str) -> None:
         """Open the dialog for an address from a link. Only the address is filled in."""
@@ -164,8 +176,14 @@ class ConnectController:
         sentences = [await self._open(saved_cluster) for saved_cluster in saved_clusters]
         return " ".join(sentence for sentence in sentences if sentence) or None
 
-    async def _ask_and_connect(self, known: SavedCluster | None, reason: str = "") -> str | None:
-        answer = await self._run_dialog(known, reason)
+    async def _ask_and_connect(
+        self, known: SavedCluster | None, reason: str = "", logs: Sequence[Path] | None = None
+    ) -> str | None:
+        answer = await self._run_dialog(known, reason, logs=logs)
+        while isinstance(answer, tuple):
+            # After a failure, the list is still there to be corrected.
+            problem = await self._host.open_recording(*answer)
+            answer = await self._run_dialog(None, problem, logs=answer) if problem else None
         if answer is None:
             return None
         if answer.saved_id:
@@ -186,7 +204,7 @@ class ConnectController:
 
     async def _edit(self, saved_cluster: SavedCluster) -> str | None:
         answer = await self._run_dialog(saved_cluster, only_saves=True)
-        if answer is None:
+        if not isinstance(answer, Answer):
             return None
         typed = answer.config.credentials
         if answer.saved_id and (typed.password or typed.token):
@@ -195,28 +213,36 @@ class ConnectController:
         return None
 
     async def _run_dialog(
-        self, known: SavedCluster | None, reason: str = "", *, only_saves: bool = False
-    ) -> Answer | None:
+        self,
+        known: SavedCluster | None,
+        reason: str = "",
+        *,
+        only_saves: bool = False,
+        logs: Sequence[Path] | None = None,
+    ) -> Answer | tuple[Path, ...] | None:
+        """Return a cluster, log files, or None if it was cancelled. With `logs`, it begins at *Log files*."""
         logins = AsyncExitStack()
         dialog = ConnectDialog(
             self._host.saved_clusters,
             self._window,
             self._tasks,
             known=known,
-            reason=reason,
+            reason=reason if logs is None else "",
             only_saves=only_saves,
             run_check=partial(self._check, logins),
         )
+        if logs is not None:
+            dialog.choose_logs(logs, reason)
         self._tasks.start(self._show_secret_store(dialog))
         try:
-            await show_dialog(dialog)
+            chosen = dialog.logs.paths if await show_dialog(dialog) and dialog.has_logs else None
         finally:
             dialog.deleteLater()
             if dialog.answer is None or only_saves or not any(one.is_ssh for one in dialog.answer.config.addresses):
                 await logins.aclose()
             else:
                 self._tasks.start(_close_later(logins))
-        return dialog.answer
+        return chosen or dialog.answer
 
     async def _check(self, logins: AsyncExitStack, check: ClusterCheck) -> None:
         """Run a test whose SSH logins stay in `logins`, so that no later test or connection asks again."""

@@ -1,19 +1,22 @@
 """The dialog that connects to a cluster: a choice, its fields at the left, and the connection test at the right."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import Qt, QTimer
-from PySide6.QtWidgets import QHBoxLayout, QPushButton, QScrollArea, QWidget
+from PySide6.QtWidgets import QHBoxLayout, QPushButton, QScrollArea, QStackedLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.connect.choices import GATEWAY, SSH
+from helios_desktop.qt.connect.choices import GATEWAY, LOGS, SSH, Choice
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.connection_test import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
+from helios_desktop.qt.connect.log_files import LogFiles
 from helios_desktop.qt.connect.targets import TargetError, make_config
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
@@ -32,6 +35,8 @@ class Answer:
 
 class ConnectDialog(ModalDialog):
     """Open it with `show_dialog`. If it is accepted, `answer` is set, and a saved cluster with a name is saved.
+
+    For *Log files*, `answer` stays None, and `logs` has the files.
 
     known:      the saved cluster that fills the fields initially
     reason:     why the dialog is shown again
@@ -60,6 +65,8 @@ class ConnectDialog(ModalDialog):
         self.reason = make_note(reason, kind="problem")
         self.form = ConnectForm(known, only_saves=only_saves)
         self.test = ConnectionTest(tasks, run_check)
+        self.logs = LogFiles()
+        self._pages = QStackedLayout()
         self.accept_button = QPushButton()
         self._fields = _scrolling(self.form)
         self._build()
@@ -68,6 +75,26 @@ class ConnectDialog(ModalDialog):
             self.form.focus_row("password" if known.username else "username")
         else:
             self.form.address.setFocus()
+
+    @property
+    def has_logs(self) -> bool:
+        """Whether *Log files* is chosen."""
+        return self._pages.currentWidget() is self.logs
+
+    def choose_logs(self, paths: Sequence[Path], problem: str) -> None:
+        """Choose *Log files*, with these in the list, and with why they could not be opened unless that is ""."""
+        self.form.choices.buttons[LOGS].click()
+        self.logs.add(paths)
+        self.logs.add_files.setFocus()
+        if problem:
+            self.logs.show_error(problem)
+
+    def _show_page(self, choice: Choice) -> None:
+        if (choice is LOGS) != self.has_logs:
+            self._pages.setCurrentIndex(int(choice is LOGS))
+            self.test.clear()
+            self.test.button.setVisible(choice is not LOGS)
+            self._on_test_change()
 
     def show_secret_store(self, sentence: str, *, is_persistent: bool) -> None:
         """Show where secrets are stored, once that is known."""
@@ -80,7 +107,11 @@ class ConnectDialog(ModalDialog):
         After a test that has found an outage, it closes too: that is when a monitor is needed most.
         """
         check = self.test.check
-        if self._only_saves or (check is not None and (check.is_ready or self._may_connect_anyway)):
+        if self.has_logs and self.logs.paths:
+            super().accept()
+        elif self.has_logs:
+            self.logs.show_error("Add at least one file or folder.")
+        elif self._only_saves or (check is not None and (check.is_ready or self._may_connect_anyway)):
             self._finish()
         elif check is not None and not self.test.is_running and self._was_refused(check):
             sentence = "This login was just refused. Change it, or choose Test again."
@@ -108,8 +139,8 @@ class ConnectDialog(ModalDialog):
         is_ready = test.check is not None and test.check.is_ready
         should_finish = self._is_connecting and is_ready
         self._is_connecting &= test.is_running and not is_ready
-        if self._only_saves:
-            self.accept_button.setText("Save")
+        if self._only_saves or self.has_logs:
+            self.accept_button.setText("Save" if self._only_saves else "Open")
         elif self._may_connect_anyway:
             self.accept_button.setText("Connect now" if test.is_running else "Connect anyway")
         else:
@@ -195,7 +226,9 @@ class ConnectDialog(ModalDialog):
 
     def _build(self) -> None:
         self._fields.setFixedWidth(LABEL_PX + FIELD_PX + PADDING - PAD + 4)
-        columns = QHBoxLayout()
+        connecting = QWidget()
+        columns = QHBoxLayout(connecting)
+        columns.setContentsMargins(0, 0, 0, 0)
         columns.setSpacing(PAD - 4)
         columns.addWidget(self._fields)
         results = _scrolling(self.test)
@@ -207,12 +240,15 @@ class ConnectDialog(ModalDialog):
         self.reason.setVisible(bool(self.reason.text()))
         self.body.addWidget(self.form.choices)
         self.body.addSpacing(PADDING)
-        self.body.addLayout(columns, 1)
+        self.body.addLayout(self._pages, 1)
+        self._pages.addWidget(connecting)
+        self._pages.addWidget(self.logs)
         cancel = QPushButton("Cancel")
         self.add_buttons(cancel, self.accept_button, left=(self.test.button, self.test.copy))
         cancel.clicked.connect(self.reject)
         self.accept_button.clicked.connect(self.accept)
         self.finished.connect(self.test.stop)
+        self.form.choices.chosen.connect(self._show_page)
         self.form.changed.connect(self.test.clear)
         self.form.revealed.connect(self._reveal)
         self.test.requested.connect(self._start_test)

@@ -21,7 +21,7 @@ from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, clean_token
 from helios_desktop.core.sources.tls import NOT_VERIFIED, Tls
 from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
-from helios_desktop.qt.connect.choices import CHOICES, FILES, GATEWAY, SSH, ConnectChoice, choice_of, guess_choice
+from helios_desktop.qt.connect.choices import CHOICES, FILES, GATEWAY, LOGS, SSH, ConnectChoice, choice_of, guess_choice
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow
 from helios_desktop.qt.connect.targets import plain_text_warning
 from helios_desktop.qt.widgets.dialogs import file_to_open
@@ -60,7 +60,7 @@ class ConnectForm(QWidget):
         self._life_s: float = OPAQUE_TOKEN_LIFE_S if known is None else known.opaque_token_life_s
         self._asks_plain_text = False
         self._order: list[str] = []
-        self.choices = ChoiceBar(CHOICES)
+        self.choices = ChoiceBar(CHOICES if only_saves else (*CHOICES, LOGS))
         self.address = AddressField()
         self.username, self.password, self.token, self.life, self.name = (QLineEdit() for _number in range(5))
         self.ca_file, self.cert_file, self.key_file = (QLineEdit() for _name in FILES)
@@ -287,7 +287,7 @@ class ConnectForm(QWidget):
         self._set_choice(self.choice)
 
     def _connect(self) -> None:
-        self.choices.chosen.connect(self.choose)
+        self.choices.chosen.connect(lambda choice: None if choice is LOGS else self.choose(choice))
         self.address.textChanged.connect(self._on_address_change)
         files = (self.ca_file, self.cert_file, self.key_file)
         for line in (

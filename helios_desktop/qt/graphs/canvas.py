@@ -198,6 +198,8 @@ class GraphCanvas(QWidget):
     @property
     def shown_keys(self) -> list[str]:
         """The keys of the graphs that the user or the incident selected, from top to bottom."""
+        if not self.view.has_graphs:
+            return []
         if self.focus is not None:
             return self.selection.available(self.focus.keys)
         return self.selection.shown(4 if self.window().width() >= WIDE_PX else 2)
@@ -210,7 +212,7 @@ class GraphCanvas(QWidget):
         """Add a graph below the others, or remove it. The last one stays."""
         shown = self.shown_keys
         keys = [one for one in shown if one != key] if key in shown else [*shown, key]
-        if keys:
+        if keys and self.view.has_graphs:
             self.show_graphs(keys)
 
     def show_graphs(self, keys: Sequence[str]) -> None:
@@ -288,6 +290,8 @@ class GraphCanvas(QWidget):
     @property
     def _names_px(self) -> int:
         """The width of the column of names. It grows for long ones, up to that of the gutter."""
+        if not self.view.has_graphs:
+            return 0
         measures, names = self._measures, self.view.names
         widest = max((text_width(names.of(name), measures.body) for name in self.view.state.members), default=0)
         return min(max(measures.names, math.ceil(widest) + NAME_GAP_PX), measures.gutter)
@@ -506,7 +510,7 @@ class GraphCanvas(QWidget):
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(theme.accent, 2))
             painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
-        if not self._has_pyqtgraph:
+        if not self._has_pyqtgraph and self.view.has_graphs:
             QTimer.singleShot(0, self, self._load_pyqtgraph)
 
     def _paint_marks(self, painter: QPainter) -> None:
@@ -561,6 +565,8 @@ class GraphCanvas(QWidget):
         """The lane of each node, or None for the one of the cluster."""
         if self.view.node is not None and self.focus is None:
             return [lane for lane in self.lanes.lanes if lane.node == self.view.node] or (None,)
+        if not self.view.has_graphs:  # the lanes are all there is
+            return (None, *self.lanes.lanes[: 2 * _MAX_NODE_LANES])
         return self.lanes.lanes if self._has_node_lanes and self.lanes.lanes else (None,)
 
     def _paint_axis(self, painter: QPainter) -> None:

@@ -5,7 +5,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from PySide6.QtCore import QMimeData
 from PySide6.QtWidgets import QDialog, QWidget
 
 from helios_desktop.core.journal.errors import FAILURES
@@ -17,10 +16,15 @@ from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.widgets.dialogs import file_to_open, show_dialog
+from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
 
 _AT_END_NS: Final = NS
 """A seek this close to the present keeps the live view."""
+_FILTERS: Final = (
+    f"Recordings and logs (*{RECORDING_SUFFIX} *.log *.log.* *.txt *.gz *.tgz *.xz *.tar *.zip)",
+    f"Recordings and local history (*{RECORDING_SUFFIX} *{SUFFIX})",
+    "All files (*)",
+)
 
 Move = Callable[[], Coroutine[Any, Any, None]]
 
@@ -234,23 +238,18 @@ class ReplayController:
     # Opening
 
     def ask(self) -> None:
-        """Ask for a recording, and open it."""
+        """Ask for a recording or logs, and open them."""
         if not self._is_opening:
             self._tasks.start(self._ask())
 
-    def open(self, path: Path) -> None:
-        """Open this recording."""
+    def open(self, *paths: Path) -> None:
+        """Open this recording, or these logs."""
         if not self._is_opening:
-            self._tasks.start(self._open(path))
+            self._tasks.start(self._open(*paths))
 
     async def _ask(self) -> None:
-        dialog = file_to_open(
-            self._window,
-            "Open a recording",
-            f"Recordings (*{RECORDING_SUFFIX})",
-            f"Recordings and local history (*{RECORDING_SUFFIX} *{SUFFIX})",
-            "All files (*)",
-        )
+        dialog = FilesDialog(self._window, "Open a recording or logs")
+        dialog.setNameFilters(_FILTERS)
         self._is_opening = True
         try:
             result = await show_dialog(dialog)
@@ -259,19 +258,13 @@ class ReplayController:
             self._is_opening = False
             dialog.deleteLater()
         if result == QDialog.DialogCode.Accepted and chosen:
-            await self._open(Path(chosen[0]))
+            await self._open(*map(Path, chosen))
 
-    async def _open(self, path: Path) -> None:
+    async def _open(self, *paths: Path) -> None:
         self._is_opening = True
         try:
-            sentence = await self._host.open_recording(path)
+            sentence = await self._host.open_recording(*paths)
         finally:
             self._is_opening = False
         if sentence:
             self._say(sentence)
-
-
-def dropped_recording(data: QMimeData) -> Path | None:
-    """Return the path of a recording that is dragged over the window; None for anything else."""
-    paths = [Path(url.toLocalFile()) for url in data.urls() if url.isLocalFile()]
-    return paths[0] if len(paths) == 1 and paths[0].suffix in {RECORDING_SUFFIX, SUFFIX} else None

@@ -304,9 +304,10 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
     return "".join(found)
 
 
-def cited(strong: str, text: str = "", source: str = "", link: str = "") -> str:
-    """Return a statement, and below it the name of its source, which is a link; "" if there is no statement."""
-    below = f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
+def cited(strong: str, text: str = "", source: str = "", link: str = "", quote: str = "") -> str:
+    """Return a statement, and below it a quote and its source, which is a link; "" if there is no statement."""
+    below = f'<p class="quote">{html.escape(quote)}</p>' if quote else ""
+    below += f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
     return f'<p class="item">{_emphasized(strong, text)}</p>{below}' if strong or text else ""
 
 

@@ -27,6 +27,7 @@ from helios_desktop.core.model.formatting import (
     time_text,
 )
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import log_line_text
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import EventContext, event_context
 from helios_desktop.core.system.tasks import Tasks
@@ -209,7 +210,7 @@ class EventDetails(DetailsPage):
             link, below = self.message(key, observation.text)
             who = node_name_of(observation.observer, view.state)
             at = time_text(observation.received_ns, view.times)
-            found.append(DetailLine(who, evidence_text(observation), "", at, link, below))
+            found.append(DetailLine(who, evidence_text(observation), log_line_text(observation), at, link, below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
         found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]
@@ -218,13 +219,17 @@ class EventDetails(DetailsPage):
         facts = (
             ("Type", event.type),
             ("Severity", severity_name(event.severity)),
-            ("Received", date_time_text(event.at_ns, TimeStyle.UTC, digits=9, with_zone=True)),
+            (
+                "Time" if self._view.state.has_hindsight else "Received",
+                date_time_text(event.at_ns, TimeStyle.UTC, digits=9, with_zone=True),
+            ),
             ("Local time", time_text(event.at_ns, TimeStyle.LOCAL, digits=9, with_zone=True)),
             ("Server time", event.timestamp),
             ("Node", event.node),
             ("Source", title_of(event.observer, self._view.state)),
         )
-        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts])
+        is_logged = self._view.state.has_hindsight
+        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts if value or not is_logged])
 
     def _follow_link(self, link: str) -> None:
         if link == _CHANGES:

@@ -126,7 +126,7 @@ class IncidentDetails(DetailsPage):
         short = self._view.names.shorten
         for number, line in enumerate(evidence):
             link, below = ("", "") if line.message is None else self.message(f"{number}", line.message.text)
-            yield cited(short(line.what), short(line.more), short(line.source), link) + below
+            yield cited(short(line.what), short(line.more), short(line.source), link, line.quote) + below
 
     def _blind_spot(self) -> str:
         text = self._view.names.shorten(self._view.health.blind_spot)

@@ -109,7 +109,7 @@ class NodeDetails(DetailsPage):
                     section(f"Reports about {node.id}", lines(list(self._reports(node)), max(80, round(names_px))))
                 ),
                 shorten(self._comparison(node)),
-                shorten(section("Connection from this machine", self._connection(node))),
+                shorten(section("Connection from this machine", "" if state.has_hindsight else self._connection(node))),
                 section("Addresses", self._addresses(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
                 section("JSON", self._raw_status()),
@@ -127,6 +127,8 @@ class NodeDetails(DetailsPage):
             if name == node.id:
                 at = short_time(gateway.report.reported_ns or None, now_ns, view.times)
                 yield DetailLine(name, *_own_report(gateway), at)
+            elif state.has_hindsight:
+                continue  # what a peer has logged is in the incidents
             elif name in links:
                 link = links[name]
                 strong = "No response." if link.health is LinkHealth.BROKEN else "It responds."
@@ -188,6 +190,8 @@ class NodeDetails(DetailsPage):
         found = [("Gateway", "" if gateway is None else str(gateway)), ("Raft", node.address)]
         if self._has_own_servers:
             found = [("Client URL", node.address), ("Member ID", node.member_id)]
+        if self._view.state.has_hindsight:
+            found = [("Host", node.address.removesuffix(":")), ("Member ID", node.member_id)]
         if self.title != node.id:
             found.insert(0, ("Name", node.id))
         return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)

@@ -143,6 +143,12 @@ QFrame[kind="header"] { background: transparent; border: none; border-bottom: 1p
 QLineEdit[kind="bare"], QLineEdit[kind="bare"]:focus {
     background: transparent; border: none; padding: 0; font-size: ${title}px;
 }
+QListView[kind="field"] {
+    background: ${field}; border: 1px solid ${field_line}; border-radius: ${radius}px; padding: 4px;
+}
+QListView[kind="field"]:focus { border: 2px solid ${accent}; padding: 3px; }
+QListView[kind="field"]::item { padding: 3px 4px; }
+QListView[kind="field"]::item:selected { background: ${dialog_button}; color: ${text}; }
 QListView[kind="bare"], QListView[kind="bare"]:focus { border: none; }
 QListView[kind="bare"]::item { padding: 7px ${gap}px; border-radius: ${radius}px; }
 QListView[kind="bare"]::item:selected { background: ${dialog_button}; color: ${text}; }

@@ -2,9 +2,20 @@
 
 import asyncio
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QAbstractItemModel, QEvent, QModelIndex, QObject, QPersistentModelIndex, QSize, Qt
+from PySide6.QtCore import (
+    QAbstractItemModel,
+    QEvent,
+    QFileInfo,
+    QMimeData,
+    QModelIndex,
+    QObject,
+    QPersistentModelIndex,
+    QSize,
+    Qt,
+)
 from PySide6.QtGui import QFocusEvent, QFont, QHideEvent, QKeyEvent, QMouseEvent, QShowEvent
 from PySide6.QtWidgets import (
     QAbstractItemView,
@@ -65,6 +76,28 @@ def file_to_open(parent: QWidget, title: str, *filters: str) -> QFileDialog:
     dialog = QFileDialog(parent, title)
     dialog.setNameFilters(filters)
     return dialog
+
+
+class FilesDialog(QFileDialog):
+    """Asks for several files, or for a folder. As with `file_to_open`, the caller must handle a missing one."""
+
+    def __init__(
+        self, parent: QWidget, title: str, mode: QFileDialog.FileMode = QFileDialog.FileMode.ExistingFiles
+    ) -> None:
+        super().__init__(parent, title)
+        self.setFileMode(mode)
+
+    def accept(self) -> None:
+        """Close without Qt's message box if a file is missing."""
+        if all(map(QFileInfo.exists, self.selectedFiles())):
+            super().accept()
+        else:
+            self.done(QDialog.DialogCode.Accepted)
+
+
+def dropped_files(data: QMimeData) -> list[Path]:
+    """Return the files and folders of this machine that are dragged."""
+    return [Path(url.toLocalFile()) for url in data.urls() if url.isLocalFile()]
 
 
 async def show_dialog(dialog: QDialog) -> int:

@@ -1,6 +1,7 @@
 """A row below the header for a problem that needs attention: its cause, the next step, and details to copy."""
 
 import html
+import textwrap
 from pathlib import Path
 from typing import Final
 
@@ -16,6 +17,7 @@ from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plai
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN
@@ -32,6 +34,7 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 _ADDRESSES_PX: Final = 320
+_MAX_REMARKS_LENGTH: Final = 400
 
 
 class Banner(QWidget):
@@ -50,6 +53,7 @@ class Banner(QWidget):
         self._view = view
         self._problems = ProblemTracker()
         self._notice = ""
+        self._remarks: tuple[str, ...] = ()
         self._level = Health.DEGRADED
         self._shown = ("", "")
         self._details = ""
@@ -84,7 +88,8 @@ class Banner(QWidget):
 
     def _on_source_changed(self) -> None:
         self.reset_problems()
-        self._notice = ""
+        source = self._view.source
+        self._notice, self._remarks = "", source.remarks if isinstance(source, Replay) else ()
         self.refresh()
 
     def refresh(self) -> None:
@@ -97,6 +102,8 @@ class Banner(QWidget):
         problem = self._find_problem()
         if self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
+        elif self._remarks:
+            self._show_remarks()
         elif problem is not None and needs_sign_in(problem.observer):
             self._show_problem(problem)
         elif source is not None and recording is not None and recording.problem:
@@ -111,10 +118,16 @@ class Banner(QWidget):
         elif not self._ask_for_gateways():
             self.hide()
 
+    def _show_remarks(self) -> None:
+        first, *others = self._remarks
+        more = textwrap.shorten(" ".join(others), _MAX_REMARKS_LENGTH, placeholder=" … The details have the rest.")
+        self._show(Health.UNKNOWN, first, more, self.dismiss)
+        self._details = "\n".join(self._remarks)
+
     def _find_problem(self) -> ConnectionProblem | None:
         """Return the most severe problem of a connection, unless the header shows it."""
         view = self._view
-        if view.source is None or view.is_past_incident:
+        if view.source is None or view.is_past_incident or view.state.has_hindsight:
             return None
         problem = self._problems.update(active_observers(view.source.state), view.source.now_ns())
         if problem is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
@@ -184,11 +197,14 @@ class Banner(QWidget):
         painter.fillRect(self.rect(), theme.surface)
         painter.fillRect(0, self.height() - 1, self.width(), 1, theme.hairline)
         symbol, colour = LEVEL_SYMBOLS[self._level], theme.level_colour(self._level)
+        symbol = "document" if self._remarks and not self._notice else symbol
         draw_symbol(painter, symbol, QPointF(MARGIN + ICON_PX / 2, self.height() / 2), colour)
 
     def _dismiss(self) -> None:
         if not self.addresses.isHidden():
             self._dismissed.add(self._only_gateway)
+        if not self._notice:
+            self._remarks = ()
         self._notice = ""
         self.refresh()
 

@@ -138,6 +138,10 @@ class Header(QWidget):
     def _is_past(self) -> bool:
         return self._view.is_replay or self._view.is_past_incident
 
+    @property
+    def _close_text(self) -> str:
+        return "Close logs" if self._view.state.has_hindsight else "Close recording"
+
     def refresh(self) -> None:
         """Update what has changed."""
         view, source = self._view, self._view.source
@@ -188,7 +192,7 @@ class Header(QWidget):
             live = view.live
             now = "" if live is None else assess(live.state, live.now_ns()).headline
             self.live.show_parts(f"Live: {view.names.shorten(now)}" if now else "", "")
-            self.pause.show_parts("Close recording" if live is None else "Go live", "")
+            self.pause.show_parts(self._close_text if live is None else "Go live", "")
             self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
@@ -221,10 +225,11 @@ class Header(QWidget):
         view = self._view
         # An opened recording can be of another cluster than the live one.
         live = None if opened_recording(view.source, view.live) else view.live
-        when = "in a recording" if live is None else _ago_text(live.now_ns() - story.span_ns[1])
+        where = "in the logs" if view.state.has_hindsight else "in a recording"
+        when = where if live is None else _ago_text(live.now_ns() - story.span_ns[1])
         self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
         self.live.show_parts("" if live is None else f"Now: {assess(live.state, live.now_ns()).level.value}", "")
-        self.pause.show_parts("Close recording" if view.live is None else "Go live", "", "" if live is None else "Esc")
+        self.pause.show_parts(self._close_text if view.live is None else "Go live", "", "" if live is None else "Esc")
         self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:

@@ -42,13 +42,13 @@ from helios_desktop.qt.commands.palette_entries import (
 )
 from helios_desktop.qt.connect.connect_controller import ConnectController, ConnectionActions
 from helios_desktop.qt.history.history_controller import HistoryController
-from helios_desktop.qt.history.replay_controller import dropped_recording
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.manage.settings_controller import SettingsController
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.theme import Theme, apply_style_sheet
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.dialogs import dropped_files
 from helios_desktop.qt.window.actions import window_actions
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
@@ -421,16 +421,15 @@ class MainWindow(QMainWindow):
         return (*above, *panels.in_order)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
-        """Accept a recording."""
-        if dropped_recording(event.mimeData()) is not None:
+        """Accept a recording, or logs."""
+        if dropped_files(event.mimeData()):
             event.acceptProposedAction()
 
     def dropEvent(self, event: QDropEvent) -> None:
-        """Open the recording."""
-        path = dropped_recording(event.mimeData())
-        if path is not None:
+        """Open them."""
+        if paths := dropped_files(event.mimeData()):
             event.acceptProposedAction()
-            self.history_controller.replay_controller.open(path)
+            self.history_controller.replay_controller.open(*paths)
 
     def _list_saved_clusters(self) -> None:
         try:

@@ -197,7 +197,7 @@ class Panels(QWidget):
         width = self.window().width()
         measures = measures_for(width)
         self.side.fit_to_window(width)
-        is_wide = width >= WIDE_PX
+        is_wide = width >= WIDE_PX and self._view.has_graphs
         self._arrange(is_wide=is_wide)
         top = self.title if self._view.is_past_incident else self.nodes
         self._place_graph_list(width)
@@ -215,9 +215,9 @@ class Panels(QWidget):
 
     def _place_graph_list(self, width: int) -> None:
         """Show the further graphs as a list if there is room, otherwise as a menu."""
-        list_px = graph_list_width(width) if self.side.isHidden() else 0
+        list_px = graph_list_width(width) if self.side.isHidden() and self._view.has_graphs else 0
         self.graph_list.setVisible(list_px > 0)
-        self.timeline.header.more_graphs.setVisible(not list_px)
+        self.timeline.header.more_graphs.setVisible(not list_px and self._view.has_graphs)
         self.graph_list.setMinimumWidth(0 if self._is_wide else list_px)
         self.graph_list.setMaximumWidth(width if self._is_wide else list_px)
 

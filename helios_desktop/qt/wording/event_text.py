@@ -47,7 +47,7 @@ def lasting_colour(symbol: str, theme: Theme) -> QColor:
 
 def origin_text(event: Event, server: str) -> str:
     """Return how the event became known; "" if a server reported it, and nothing else confirms it."""
-    if not event.evidence:
+    if not event.evidence or any(one.kind is Kind.LOG for one in event.evidence):
         return ""
     if event.is_derived:
         return f"Inferred from {plural(len(event.evidence), 'message')}; not reported by any {server}."

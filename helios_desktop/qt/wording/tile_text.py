@@ -129,10 +129,10 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         is_old = observer.opened_ns is None or observer.report.stopped is not None
     else:
         yield TileValue("Term", _count(node.term), is_old)
-        if role is Role.LEADER:
+        if role is Role.LEADER and not state.has_hindsight:
             status = observer.report.status
             yield TileValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
-        else:
+        elif not state.has_hindsight:
             yield TileValue("Lag", _count(node.lag), is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns)
     uptime = _uptime(node, observer, now_ns, is_old=is_old)
     if any(one.capabilities.has_topics for one in state.observers.values()):

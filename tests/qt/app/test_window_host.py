@@ -27,6 +27,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.timeline.header import Tab
 from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.core.sources.etcd.logs.real_logs import REAL
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -147,3 +148,20 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
     assert isinstance(replay, Replay)
     assert window.panels.header.range.text() == "Everything"
     assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)
+
+
+async def test_logs_open_at_their_worst_incident_without_graphs(
+    host: WindowHost, settings: QSettings, until: Until
+) -> None:
+    window = host.window
+    assert await host.open_recording(REAL / "stops.tar.xz") is None
+    await until(lambda: window.view.is_past_incident and len(window.panels.charts.lane_rows) == 4)
+    assert window.view.story is not None
+    assert window.view.story.title == "cp3 was stopped"
+    assert all(line.citation for line in window.view.story.evidence)
+    assert not window.panels.charts.graphs
+    assert not recent_recordings(settings)
+    assert "3 files" in window.panels.banner.text
+    window.panels.banner.dismiss.click()
+    window.pacer.refresh()
+    assert window.panels.banner.text == ""

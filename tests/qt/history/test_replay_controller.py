@@ -370,11 +370,12 @@ async def test_past_connection_problem_is_shown_without_actions(window: MainWind
 # Opening
 
 
-async def test_a_recording_is_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path, until: Until) -> None:
-    path = tmp_path / "incident.helios"
-    for dropped, is_taken in ((path, True), (tmp_path / "notes.txt", False)):
+async def test_files_are_opened_by_drop(window: MainWindow, host: FakeHost, tmp_path: Path, until: Until) -> None:
+    paths = [tmp_path / "cp1.log", tmp_path / "cp2.log"]
+    files = [QUrl.fromLocalFile(str(path)) for path in paths]
+    for dropped, is_taken in ((files, True), ([QUrl("https://example.com/a.helios")], False)):
         data = QMimeData()
-        data.setUrls([QUrl.fromLocalFile(str(dropped))])
+        data.setUrls(dropped)
         event = QDropEvent(
             QPointF(QPoint(40, 40)),
             Qt.DropAction.CopyAction,
@@ -385,7 +386,7 @@ async def test_a_recording_is_opened_by_drop(window: MainWindow, host: FakeHost,
         event.setAccepted(False)
         window.dropEvent(event)
         assert event.isAccepted() is is_taken
-    await until(lambda: host.recordings == [path])
+    await until(lambda: host.recordings == paths)
 
 
 async def test_error_opening_a_recording_is_shown_in_the_window(

@@ -32,6 +32,7 @@ from pytestqt.qtbot import QtBot
 from helios_desktop import qt
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.widgets.dialogs import FilesDialog
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import ElidedLabel
 from helios_desktop.qt.window.demo_panel import DemoPanel
@@ -211,7 +212,8 @@ def test_every_panel_and_every_dialog_is_in_the_gallery(
 ) -> None:
     load_every_module()
     shown = {panel.kind for panel in SHOWN}
-    assert {kind for kind in kinds_of(QDialog) if kind.__module__.startswith(qt.__name__)} <= shown
+    dialogs = {kind for kind in kinds_of(QDialog) if kind.__module__.startswith(qt.__name__)}
+    assert dialogs - {FilesDialog} <= shown  # the system draws that one
     window = MainWindow(host, qapp, settings, theme=DARK)
     qtbot.addWidget(window)
     public = (part for name, part in vars(window.panels).items() if not name.startswith("_"))

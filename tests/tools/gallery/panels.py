@@ -4,6 +4,7 @@
 """
 
 from collections.abc import Awaitable, Callable
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from PySide6.QtWidgets import QWidget
@@ -15,6 +16,8 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.given_files import as_recording
+from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.source import Question
 from helios_desktop.core.system.tasks import Tasks
@@ -40,6 +43,7 @@ from helios_desktop.qt.manage.saved_clusters_dialog import SavedClustersDialog
 from helios_desktop.qt.manage.settings_dialog import SettingsDialog
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
+from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.header import Header
@@ -50,6 +54,7 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
 from helios_desktop.qt.window.wall import WallDisplay
+from tests.core.sources.etcd.logs.real_logs import REAL
 from tests.qt.connect.checks import add_results
 from tests.qt.scene import NS
 from tests.tools.gallery.stage import PROFILES, Stage, until
@@ -157,6 +162,31 @@ def _past_incident(part: Find) -> Find:
         return await part(stage)
 
     return find
+
+
+async def _logs(stage: Stage) -> QWidget:
+    """The window with the logs of a real etcd, at their worst incident."""
+    window, folder = stage.window, stage.host.saved_clusters.path.parent
+    path = as_recording([REAL / "stops.tar.xz"], folder, lambda _done: None, lambda: False)
+    replay, _sentence = await Opener(folder).open(path, 0)
+    window.show_replay(replay)
+    window.incidents.show_worst()
+    await until(lambda: window.view.is_past_incident)
+    return window
+
+
+async def _log_files(stage: Stage) -> QWidget:
+    stage.window.commands["cluster.logs"].trigger()
+    dialog = await stage.find(ConnectDialog)
+    dialog.logs.add(Path(f"/home/ada/incidents/cp{number}.log") for number in (1, 2, 3))
+    return dialog
+
+
+async def _reading(stage: Stage) -> QWidget:
+    dialog = ProgressDialog("Reading logs", stage.window)
+    dialog.show_progress(0.4)
+    dialog.open()
+    return dialog
 
 
 async def _node(stage: Stage) -> QWidget:
@@ -315,6 +345,9 @@ SHOWN: Final = (
             "SSH": (_OVER_SSH, CheckStep.SSH_LOGIN, Cause.SSH_UNREACHABLE, "No route to host"),
         }.items()
     ),
+    Panel(DIALOGS, "Connect, log files", ConnectDialog, _log_files, frozenset({"empty"})),
+    Panel(DIALOGS, "Reading logs", ProgressDialog, _reading, frozenset({"empty"})),
+    Panel(FRAME, "Logs", MainWindow, _logs, frozenset({"empty"})),
     Panel(DIALOGS, "New host key", QuestionDialog, _asked(_HOST_KEY), frozenset({"live"})),
     Panel(DIALOGS, "Password for sudo", QuestionDialog, _asked(_SUDO), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),

@@ -1,14 +1,17 @@
 """What log files say about a cluster: its observations, and the remarks for the user."""
 
+import os
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
+
+from msgspec.structs import replace
 
 from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.sources.etcd.logs.files import LogError, read_files
 from helios_desktop.core.sources.etcd.logs.hindsight import read_history
 from helios_desktop.core.sources.etcd.logs.history import LogHistory
-from helios_desktop.core.sources.etcd.logs.line import LogFile
+from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.observations import observations_of
 from helios_desktop.core.sources.source import FileContents, FilesError, OnProgress
 
@@ -30,7 +33,28 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
     history, *others = histories
     names = members_text([member.name for member in history.members if member.covered])
     remarks = (*_file_remarks(files), *history.remarks, *map(_other_cluster, others[:_MAX_FILE_REMARKS]))
-    return FileContents(f"Logs of {names}", observations_of(history), remarks)
+    folder = _common_folder(paths)
+    remarks = tuple(remark.replace(folder, "") for remark in remarks)
+    return FileContents(f"Logs of {names}", observations_of(_without_folder(history, folder)), remarks)
+
+
+def _common_folder(paths: Sequence[Path]) -> str:
+    """Return the beginning of absolute paths that they share. It is long, and a report should not show it."""
+    if not all(path.is_absolute() and path.drive == paths[0].drive for path in paths):
+        return ""
+    folder = Path(os.path.commonpath([path.parent for path in paths]))
+    return f"{folder}{os.sep}" if folder.name else ""
+
+
+def _without_folder(history: LogHistory, folder: str) -> LogHistory:
+    def short(line: LogLine) -> LogLine:
+        return replace(line, file=line.file.removeprefix(folder))
+
+    return replace(
+        history,
+        steps=tuple(replace(step, line=short(step.line)) for step in history.steps),
+        faults=tuple(replace(fault, lines=tuple(map(short, fault.lines))) for fault in history.faults),
+    )
 
 
 def _file_remarks(files: Sequence[LogFile]) -> Iterator[str]:

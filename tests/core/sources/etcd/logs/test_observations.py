@@ -86,7 +86,7 @@ def test_calm_month_is_a_few_observations_without_a_gap_and_claims_no_health() -
     assert [one.type for one in events] == ["leader_change"]
     assert (state.now_ns, state.gaps, state.blind_spans[1:]) == (at(30 * DAY_S), (), ())
     health = assess(folded(history(), 10)[0], at(9 * DAY_S))
-    assert health.text == "No problem in the logs. a is leader. The logs do not show whether writes work."
+    assert health.text == "No fault logged. a is leader. The logs do not show whether writes work."
     assert (health.level, health.writes) == (Health.UNKNOWN, Writes.UNKNOWN)
 
 

@@ -1,0 +1,78 @@
+"""Files as arguments: a recording, or logs. Commands get logs as a temporary recording, and need not know of them."""
+
+import inspect
+import shlex
+import sys
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
+from functools import partial, wraps
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import click
+
+from helios_desktop.cli.exit_codes import CommandError, ExitCode
+from helios_desktop.cli.options import FILE, Callback
+from helios_desktop.cli.output import print_message, run_job
+from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file
+from helios_desktop.core.journal.files import RecordingError, opened
+from helios_desktop.core.journal.manifest import read_manifest
+from helios_desktop.core.recordings.given_files import as_recording, find_files, only_recording
+from helios_desktop.core.system.terminal import escaped
+
+LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
+FROM_LOGS: Final = "helios_desktop.from_logs"
+"""This key is in the `meta` of click's context if the recording was made from logs."""
+files_argument: Final = click.argument("files", metavar="RECORDING | LOG...", nargs=-1, required=True, type=FILE)
+
+
+def sort_files(names: Sequence[str | Path]) -> tuple[Path | None, tuple[Path, ...]]:
+    """Return the recording and no logs, or None and the logs. Raises `CommandError`."""
+    try:
+        paths = find_files(names)
+        recording = only_recording(paths)
+    except RecordingError as error:
+        raise CommandError(ExitCode.FAILURE, str(error)) from None
+    return recording, paths if recording is None else ()
+
+
+def recording_argument(callback: Callback) -> Callback:
+    """Add a recording or logs to a command that is a coroutine function, and pass a recording as `recording`."""
+
+    @wraps(callback)
+    async def with_recording(files: Sequence[Path], **values: Any) -> Any:
+        recording, logs = sort_files(files)
+        if recording is not None:
+            return await callback(recording=recording, **values)
+        async with recording_of_logs(logs, values) as made:
+            return await callback(recording=made, **values)
+
+    with_recording.__doc__ = f"{inspect.getdoc(callback) or ''}\n\nInstead of a recording, it also reads {LOGS_HELP}"
+    return files_argument(with_recording)
+
+
+@asynccontextmanager
+async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) -> AsyncIterator[Path]:
+    """Yield a temporary recording of the logs, after printing the remarks about them. Raises `CommandError`.
+
+    options: those of the command. Its new file is checked first, since reading can take minutes
+    """
+    if (out := options.get("path")) is not None:
+        check_new_file(out, overwrites=options.get("overwrites", True))
+        with suppress(OSError):
+            if any(log.exists() and out.samefile(log) for log in logs):
+                raise CommandError(ExitCode.FAILURE, f"{out} is one of the logs. Choose another name for --out.")
+    click.get_current_context().meta[FROM_LOGS] = True
+    with TemporaryDirectory(prefix="helios-") as scratch:
+        work = partial(as_recording, logs, Path(scratch))
+        path = await run_job(work, "reading logs", failures=SAVE_ERRORS, err=sys.stderr)
+        with opened(path) as reader:
+            for remark in read_manifest(reader).remarks:
+                print_message(sys.stderr, escaped(remark))
+        try:
+            yield path
+        except CommandError as error:
+            # The temporary file is gone when the user reads this.
+            sentence = str(error).replace(f"{path} has", "The logs have")
+            raise CommandError(error.code, sentence.replace(str(path), shlex.join(map(str, logs)))) from None

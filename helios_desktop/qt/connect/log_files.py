@@ -1,0 +1,122 @@
+"""The page *Log files* of the Connect dialog: the list of files at the left, and how to get them at the right."""
+
+from collections.abc import Iterable
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QDragEnterEvent, QDropEvent, QFont
+from PySide6.QtWidgets import QFileDialog, QHBoxLayout, QListWidget, QListWidgetItem, QPushButton, QWidget
+
+from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
+from helios_desktop.qt.style.style_sheet import GAP, PAD, SMALL, SPACE
+from helios_desktop.qt.style.theme import theme_of, ui_font
+from helios_desktop.qt.widgets.dialogs import PADDING, FilesDialog, dropped_files, stacked
+from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text
+
+_HINT: Final = "Add the logs of all members, or drop them here. They can be rotated, compressed or in an archive."
+_PURPOSE: Final = (
+    "They show elections, stopped members, slow disks and a full database, but not whether writes worked. "
+    "They are read on this machine, and no value of a key is kept."
+)
+_COMMANDS: Final = (
+    ("kubeadm and RKE2", "sudo sh -c 'tar cz \\\n  /var/log/pods/kube-system_etcd-*' > cp1.tgz"),
+    ("k3s", "sudo journalctl -u k3s > cp1.log"),
+    ("etcd under systemd", "sudo journalctl -u etcd > cp1.log"),
+)
+
+
+class LogFiles(QWidget):
+    """The files and folders to open."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.list = QListWidget()
+        self.add_files, self.add_folder = QPushButton("Add files…"), QPushButton("Add folder…")
+        self.remove = QPushButton("Remove")
+        self.note = make_note(kind="faint")
+        self._build()
+        self._show_change()
+
+    @property
+    def paths(self) -> tuple[Path, ...]:
+        """What is in the list."""
+        return tuple(Path(self.list.item(row).data(Qt.ItemDataRole.UserRole)) for row in range(self.list.count()))
+
+    def add(self, paths: Iterable[Path]) -> None:
+        """Add those that are not in the list yet."""
+        known = set(self.paths)
+        for path in dict.fromkeys(paths):
+            if path not in known:
+                item = QListWidgetItem(str(path), self.list)
+                item.setData(Qt.ItemDataRole.UserRole, str(path))
+        self._show_change()
+
+    def show_error(self, sentence: str) -> None:
+        """Show a mistake below the list until the next change."""
+        show_text(self.note, sentence)
+        show_kind(self.note, "problem")
+
+    def dragEnterEvent(self, event: QDragEnterEvent) -> None:
+        """Accept files and folders."""
+        if dropped_files(event.mimeData()):
+            event.acceptProposedAction()
+
+    def dropEvent(self, event: QDropEvent) -> None:
+        """Add them."""
+        event.acceptProposedAction()
+        self.add(dropped_files(event.mimeData()))
+
+    def _choose(self, title: str, mode: QFileDialog.FileMode) -> None:
+        dialog = FilesDialog(self.window(), title, mode=mode)
+        if paths := self.paths:
+            dialog.setDirectory(str(paths[-1].parent))
+        dialog.accepted.connect(lambda: self.add(map(Path, dialog.selectedFiles())))
+        dialog.finished.connect(dialog.deleteLater)
+        dialog.open()
+
+    def _remove_selected(self) -> None:
+        for item in self.list.selectedItems():
+            self.list.takeItem(self.list.row(item))
+        self._show_change()
+
+    def _show_change(self) -> None:
+        show_text(self.note, _HINT)
+        show_kind(self.note, "faint")
+        self.remove.setEnabled(bool(self.list.selectedItems()))
+
+    def _build(self) -> None:
+        self.setAcceptDrops(True)
+        self.list.setAccessibleName("Log files")
+        self.list.setProperty("kind", "field")
+        self.list.setSelectionMode(QListWidget.SelectionMode.ExtendedSelection)
+        self.list.setTextElideMode(Qt.TextElideMode.ElideLeft)
+        self.list.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+        self.list.setFixedWidth(LABEL_PX + FIELD_PX)
+        self.note.setFont(ui_font(SMALL))
+        self.note.setFixedWidth(LABEL_PX + FIELD_PX)
+        buttons = QHBoxLayout()
+        buttons.setSpacing(GAP)
+        buttons.addWidget(self.add_files)
+        buttons.addWidget(self.add_folder)
+        buttons.addStretch(1)
+        buttons.addWidget(self.remove)
+        strong = ui_font(weight=QFont.Weight.DemiBold)
+        about = stacked(make_label("What logs can tell", font=strong), make_note(_PURPOSE, kind="dim"))
+        about.addSpacing(PAD)
+        about.addWidget(make_label("Save the log on each member", font=strong))
+        for name, command in _COMMANDS:
+            text = make_label(command, font=theme_of(self).mono)
+            text.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
+            about.addSpacing(SPACE)
+            about.addLayout(stacked(make_label(name, kind="dim"), text, spacing=2))
+        about.addStretch(1)
+        row = QHBoxLayout(self)
+        row.setContentsMargins(0, 0, 0, PADDING)
+        row.setSpacing(PADDING)
+        row.addLayout(stacked(self.list, self.note, buttons, spacing=GAP))
+        row.addLayout(about, 1)
+        self.add_files.clicked.connect(lambda: self._choose("Add log files", QFileDialog.FileMode.ExistingFiles))
+        self.add_folder.clicked.connect(lambda: self._choose("Add a folder", QFileDialog.FileMode.Directory))
+        self.remove.clicked.connect(self._remove_selected)
+        self.list.itemSelectionChanged.connect(self._show_change)

@@ -1,0 +1,57 @@
+"""Runs a job in a thread, and shows a dialog that can cancel it if it takes a while."""
+
+from collections.abc import Callable
+from typing import Final, TypeVar
+
+from PySide6.QtCore import QTimer
+from PySide6.QtWidgets import QProgressBar, QPushButton, QWidget
+
+from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
+from helios_desktop.qt.widgets.dialogs import ModalDialog
+
+T = TypeVar("T")
+DELAY_MS: Final = 400
+_WIDTH: Final = 440
+_STEPS: Final = 1_000
+
+
+class ProgressDialog(ModalDialog):
+    """A bar and *Cancel*. Closing it cancels the job, too."""
+
+    def __init__(self, title: str, parent: QWidget) -> None:
+        super().__init__(title, parent, _WIDTH)
+        self.is_cancelled = False
+        self.bar, self.cancel = QProgressBar(), QPushButton("Cancel")
+        self.bar.setAccessibleName("Progress")
+        self.bar.setTextVisible(False)
+        self.body.addWidget(self.bar)
+        self.add_buttons(self.cancel, takes_enter=False)
+        self.cancel.clicked.connect(self.reject)
+        self.show_progress(0)
+
+    def show_progress(self, done: float) -> None:
+        """Show a share from 0 to 1. At 0, the bar only shows that something happens."""
+        self.bar.setRange(0, _STEPS if done else 0)
+        self.bar.setValue(round(done * _STEPS))
+
+    def reject(self) -> None:
+        """Cancel the job."""
+        self.is_cancelled = True
+        super().reject()
+
+    async def run(self, work: Callable[[Progress, IsCancelled], T], should_stop: IsCancelled) -> T:
+        """Return the result of `work`, and delete the dialog."""
+        timer = QTimer(self, singleShot=True)
+        timer.timeout.connect(self.open)
+        timer.start(DELAY_MS)
+        try:
+            return await run_with_progress(
+                work,
+                progress=self.show_progress,
+                should_stop=lambda: self.is_cancelled or should_stop(),
+                pause_s=UI_PAUSE_S,
+            )
+        finally:
+            timer.stop()
+            self.hide()
+            self.deleteLater()

@@ -1,0 +1,34 @@
+"""The terminal view of logs."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from helios_desktop.cli.terminal.app import TerminalView
+from helios_desktop.cli.terminal.recording import show_recording_view
+from helios_desktop.core.recordings.given_files import as_recording
+from tests.cli.terminal.test_app import shown
+from tests.core.sources.etcd.logs.real_logs import REAL
+
+
+async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    screens: list[str] = []
+    run_async = TerminalView.run_async
+
+    async def press_keys(pilot: Any) -> None:
+        for key in ("home", "enter"):
+            await pilot.press(key)
+            screens.append(shown(pilot.app))
+        await pilot.press("q")
+
+    def run_headless(view: TerminalView, **_options: object) -> Any:
+        return run_async(view, headless=True, size=(120, 40), auto_pilot=press_keys)
+
+    monkeypatch.setattr(TerminalView, "run_async", run_headless)
+    path = as_recording([REAL / "stops.tar.xz"], tmp_path, lambda _done: None, lambda: False)
+    assert await show_recording_view(path) == 0
+    overview, why = screens
+    assert overview.count("was stopped") == 4
+    assert not any(word in overview for word in ("Live", "Pause", "Commits", "NOW"))
+    assert ".log:" in why

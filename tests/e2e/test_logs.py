@@ -1,0 +1,80 @@
+"""Logs of a real etcd as the source of a command."""
+
+import json
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.core.export.reported import read_page, section
+from tests.core.sources.etcd.logs.real_logs import real_lines
+
+Shell = Any  # the class is in conftest, which cannot be imported
+
+
+@pytest.fixture
+def logs(shell: Shell, tmp_path: Path) -> list[str]:
+    """Give the logs of three members that were stopped in turn. Temporary files go to the folder `scratch`."""
+    (tmp_path / "scratch").mkdir()
+    shell.environment["TMPDIR"] = str(tmp_path / "scratch")
+    paths = [tmp_path / f"cp{number}.log" for number in (1, 2, 3)]
+    for path, (_name, lines) in zip(paths, sorted(real_lines("stops").items()), strict=True):
+        path.write_bytes(b"".join(lines))
+    return list(map(str, paths))
+
+
+def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: list[str], tmp_path: Path) -> None:
+    done = shell.run("incidents", *logs)
+    first, second, third, *_others, last = done.stdout.splitlines()
+    assert done.returncode == 0
+    assert first.startswith("2026-12-25 19:32:25.1")
+    assert "cp2 was stopped for 10." in first
+    assert "cp3 took over" in second
+    assert "leadership moved from cp3 to cp1" in third
+    assert " for 12.2 to " in last
+    assert done.stderr.count("lines of etcd from 3 files") == 1
+    assert not list((tmp_path / "scratch").iterdir())
+
+
+def test_saved_recording_has_the_same_incidents(shell: Shell, logs: list[str], tmp_path: Path) -> None:
+    saved = str(tmp_path / "night.helios")
+    assert shell.run("trim", str(tmp_path / "cp*.log"), "--out", saved).returncode == 0
+    assert shell.run("incidents", saved).stdout == shell.run("incidents", *logs).stdout
+    assert "cannot be mixed with logs" in shell.run("incidents", saved, *logs).stderr
+
+
+def test_report_quotes_log_lines_with_file_and_number(shell: Shell, logs: list[str], tmp_path: Path) -> None:
+    assert shell.run("report", *logs, "--out", str(tmp_path / "a.html")).returncode == 0
+    page = read_page((tmp_path / "a.html").read_text(encoding="utf-8"))
+    evidence = page.all("ol", class_="evidence")[0].all("li")[0]
+    name, number = evidence.one("summary").text.partition(",")[0].split(":")
+    line = json.loads((tmp_path / name).read_text(encoding="utf-8").splitlines()[int(number) - 1])
+    assert evidence.one("code").text.startswith(line["msg"])
+    assert "3 files" in section(page, "About the logs").text
+    assert not page.all("div", class_="graph")
+    assert str(tmp_path) not in page.text
+
+
+def test_log_is_not_replaced_by_the_new_file(shell: Shell, logs: list[str]) -> None:
+    assert "is one of the logs" in shell.run("export", *logs, "--out", logs[0]).stderr
+
+
+def test_standard_input_is_read(logs: list[str], tmp_path: Path) -> None:
+    with Path(logs[0]).open("rb") as log:
+        command = [sys.executable, "-m", "helios_desktop", "incidents", "-"]
+        done = subprocess.run(command, stdin=log, capture_output=True, text=True, env={"HOME": str(tmp_path)})
+    assert done.returncode == 0, done.stderr
+    assert "leadership moved" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("name", "words"),
+    [("notes.txt", "notes.txt is not an etcd log."), ("none*.log", "No file matches "), ("cp4.log", " not found.")],
+)
+def test_what_is_no_log_gets_a_sentence(shell: Shell, tmp_path: Path, name: str, words: str) -> None:
+    (tmp_path / "notes.txt").write_text("Call the network team.\n", encoding="utf-8")
+    done = shell.run("incidents", str(tmp_path / name))
+    assert (done.returncode, done.stdout) == (1, "")
+    assert words in done.stderr

@@ -1,0 +1,60 @@
+"""*Log files* in the Connect dialog."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.qt.connect.choices import ETCD, LOGS
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeHost
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+@pytest.fixture
+async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> AsyncIterator[MainWindow]:
+    made = MainWindow(host, qapp, settings)
+    made.show()
+    yield made
+    made.close()
+    await made.shut_down()
+    made.deleteLater()
+
+
+async def shown_dialog(window: MainWindow, until: Until) -> ConnectDialog:
+    await until(lambda: any(one.isVisible() for one in window.findChildren(ConnectDialog)))
+    return next(one for one in window.findChildren(ConnectDialog) if one.isVisible())
+
+
+async def test_files_are_opened_and_stay_listed_after_a_failure(
+    window: MainWindow, host: FakeHost, until: Until, tmp_path: Path
+) -> None:
+    paths = [tmp_path / "cp1.log", tmp_path / "notes.txt"]
+    host.error = "notes.txt is not an etcd log."
+    window.commands["cluster.logs"].trigger()
+    dialog = await shown_dialog(window, until)
+    dialog.accept_button.click()
+    assert dialog.logs.note.text() == "Add at least one file or folder."
+    dialog.logs.add([*paths, paths[0]])
+    dialog.accept_button.click()
+    dialog = await shown_dialog(window, until)
+    assert (host.recordings, dialog.logs.note.text()) == (paths, host.error)
+    host.error = None
+    dialog.logs.list.item(1).setSelected(True)
+    dialog.logs.remove.click()
+    dialog.accept_button.click()
+    await until(lambda: host.recordings == [*paths, paths[0]])
+
+
+async def test_logs_are_opened_without_a_connection_test(window: MainWindow, until: Until) -> None:
+    window.commands["cluster.connect"].trigger()
+    dialog = await shown_dialog(window, until)
+    for choice, button, has_test in ((LOGS, "Open", False), (ETCD, "Connect", True)):
+        dialog.form.choices.buttons[choice].click()
+        assert (dialog.accept_button.text(), dialog.test.button.isVisible()) == (button, has_test)
+    dialog.reject()
