@@ -149,6 +149,7 @@ class Rule:
         explained: the members for which a better cause was found
         """
         merged: dict[tuple[object, ...], Finding] = {}
+        # With hindsight, the source has proved all that there is. A rule would misread its rare reports.
         inferred = () if facts.evidence.capabilities.has_hindsight else self.condition(facts)
         for found in map(self._with_clues, (*self._find_proved(facts), *inferred)):
             is_cause = self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes

@@ -236,7 +236,10 @@ def _apply_rules(facts: Facts) -> list[Finding]:
     """Return all findings, with one cause per member: the best one."""
     findings: list[Finding] = []
     explained: set[str] = set()
+    evidence = facts.evidence
     for rule in RULES.values():
+        if evidence.capabilities.has_hindsight and rule.name not in evidence.conditions:
+            continue
         for found in rule.find(facts, explained):
             findings.append(found)
             if (rule.scope is Scope.CAUSE or rule.is_planned) and found.level is not Health.HEALTHY:

@@ -1,0 +1,114 @@
+"""Real logs become a recording like any other, whose incidents agree with what was really done."""
+
+from datetime import UTC, datetime, time
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.journal.files import CancelledError, RecordingError, opened
+from helios_desktop.core.journal.manifest import read_manifest
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.importing import import_logs
+from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
+from helios_desktop.core.recordings.saving import Creator, rebuild, save
+from helios_desktop.core.recordings.state_at import state_then
+from tests.core.sources.etcd.logs.real_logs import REAL
+
+
+def imported(case: str, folder: Path) -> Path:
+    import_logs([REAL / f"{case}.tar.xz"], folder / "logs.helios", lambda _done, _total: None)
+    return folder / "logs.helios"
+
+
+def incidents(path: Path) -> list[Incident]:
+    return [row.incident for row in read_incident_rows(path, EventFilter(types=INCIDENT_TYPES), 1000)]
+
+
+def at(clock: str, path: Path) -> int:
+    day = datetime.fromtimestamp(incidents(path)[0].since_ns / NS, UTC).date()
+    return round(datetime.combine(day, time.fromisoformat(clock), UTC).timestamp() * NS)
+
+
+def leader_at(clock: str, path: Path) -> tuple[str | None, int | None]:
+    with opened(path) as reader:
+        health = state_then(reader, at(clock, path)).health
+    return health.leader, health.term
+
+
+def contains(incident: Incident, true_s: float) -> bool:
+    outage = incident.outage
+    return outage is not None and outage.shortest_ns <= true_s * NS <= (outage.longest_ns or 0)
+
+
+@pytest.fixture(scope="module")
+def stops(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    return imported("stops", tmp_path_factory.mktemp("stops"))
+
+
+def test_stops_a_transfer_and_a_lost_quorum_are_told(stops: Path) -> None:
+    found = incidents(stops)
+    assert [(one.cause, one.nodes, one.new_leader, one.outage is not None) for one in found] == [
+        ("stopped", ("cp2",), "cp1", True),
+        ("stopped", ("cp1",), "cp3", False),
+        ("leader_change", (), None, False),
+        ("stopped", ("cp2",), None, False),
+        ("stopped", ("cp3",), None, True),
+    ]
+    began = ("18:32:25.08", "18:32:59.13", "18:33:39.21", "18:33:49.56", "18:33:55.56")
+    assert all(abs(one.since_ns - at(clock, stops)) < NS // 5 for one, clock in zip(found, began, strict=True))
+    assert all(one.until_ns is not None for one in found)
+    assert contains(found[0], 1.32)
+    assert contains(found[4], 12.29)
+
+
+def test_each_leader_is_known_at_its_time(stops: Path) -> None:
+    clocks = ("18:32:20", "18:32:26", "18:32:50", "18:33:30", "18:33:45", "18:34:00", "18:34:10")
+    leaders = [("cp2", 2), (None, None), ("cp1", 3), ("cp3", 4), ("cp1", 5), (None, None), ("cp1", 6)]
+    assert [leader_at(clock, stops) for clock in clocks] == leaders
+
+
+def test_slow_disk_and_full_database_are_told(tmp_path: Path) -> None:
+    path = imported("disk-and-quota", tmp_path)
+    late, slow, full, defragmented = found = incidents(path)
+    assert [(one.cause, one.nodes, one.is_probable, one.new_leader) for one in found] == [
+        ("slow_disk", ("cp1",), True, None),
+        ("slow_disk", ("cp1",), False, "cp2"),
+        ("no_space", (), False, None),
+        ("defragmentation", ("cp1", "cp2", "cp3"), False, None),
+    ]
+    assert (late.outage, contains(slow, 1.12), contains(full, 12.67)) == (None, True, True)
+    assert defragmented.is_planned
+    assert (leader_at("18:37:30", path), leader_at("18:38:00", path)) == (("cp1", 2), ("cp2", 3))
+
+
+def test_part_can_be_saved_and_rebuilt_with_its_remarks(stops: Path, tmp_path: Path) -> None:
+    part, rebuilt = tmp_path / "part.helios", tmp_path / "rebuilt.helios"
+    save(stops, part, Creator("1", 1), since_ns=at("18:33:45", stops))
+    manifest = rebuild(part, rebuilt, Creator("1", 1)).manifest
+    assert incidents(rebuilt) == incidents(stops)[3:]
+    assert (manifest.remarks[0], manifest.gaps) == ("Read 944 lines of etcd from 3 files.", ())
+
+
+def test_other_files_and_clusters_are_remarked(tmp_path: Path) -> None:
+    (tmp_path / "notes.txt").write_text("Call the network team.\n")
+    paths = [tmp_path / "notes.txt", REAL / "stops.tar.xz", REAL / "paused-leader.tar.xz"]
+    remarks = import_logs(paths, tmp_path / "out.helios", lambda _done, _total: None).remarks
+    assert any(one.startswith("Skipped ") and "notes.txt" in one for one in remarks)
+    assert any(one.startswith("Left out: the logs of ") for one in remarks)
+    with opened(tmp_path / "out.helios") as reader:
+        assert read_manifest(reader).remarks == remarks
+
+
+def test_nothing_is_left_after_an_error_or_a_cancellation(tmp_path: Path) -> None:
+    def cancel(_done: int, _total: int) -> None:
+        if any(tmp_path.iterdir()):  # while the recording is written
+            raise CancelledError
+
+    with pytest.raises(RecordingError, match="not an etcd log"):
+        import_logs([Path(__file__)], tmp_path / "out.helios", cancel)
+    with pytest.raises(CancelledError):
+        import_logs([REAL / "stops.tar.xz"], tmp_path / "out.helios", cancel)
+    assert not any(tmp_path.iterdir())
