@@ -98,7 +98,8 @@ def _gist(incident: Incident) -> tuple[object, ...]:
     is_disturbed = incident.outage is not None or incident.saw_outage or incident.unknown_s >= NOTICEABLE_S
     writes = is_slow, is_disturbed and incident.wrote  # either ends "Writes continued"
     what = incident.cause, incident.nodes, incident.severity, incident.is_probable, incident.new_leader
-    return *what, writes, incident.back_ns is None
+    ended_ns = incident.outage.ended_ns if incident.is_logged and incident.outage else None
+    return *what, writes, ended_ns, incident.back_ns is None
 
 
 def _scope(cause: str) -> Scope:

@@ -67,7 +67,7 @@ def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], 
 
 def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedCondition | None) -> MemberHealth:
     status = evidence.status(node)
-    role = Role.UNKNOWN if status is None or status.role is Role.LEADER else status.role
+    role: Role = Role.UNKNOWN if status is None or status.role is Role.LEADER else status.role
     if loss is not None:
         reason = Reason(f"{node} takes no part.", Health.DEGRADED, node, next(iter(loss.evidence), None))
         if loss.cause == "partitioned":

@@ -12,7 +12,7 @@ from tests.tools.lab.judge import Row, Score, judge
 from tests.tools.lab.logs import LogScore, judge_logs, logged_rows
 from tests.tools.lab.truth import Truth, was_slow_before
 
-_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11} |{:>18}  {}"
+_LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11} |{:>21}  {}"
 _COLUMNS: Final = ("judged", "false", "unknown", "withdrawn", "stopped", "cause", "incidents")
 _LATE_COLUMNS: Final = ("late: false", "unknown", "verdict", "cause")
 _LEGEND: Final = (

@@ -7,7 +7,9 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import (
     Capabilities,
@@ -35,6 +37,8 @@ CAPABILITIES: Final = Capabilities(
     reports_latency=False,
     programs=LIVE_CAPABILITIES.programs,
 )
+_MAX_CONDITIONS: Final = 256
+_LAST_NS: Final = 9 * 10**18
 
 
 class State(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -87,6 +91,8 @@ def _read(memory: Memory, report: MemberReport, observation: Observation, _other
         said = _decode(observation.text).conclusion
     except DECODE_ERRORS:
         return Reading(memory, report, is_malformed=True)
+    if said.begins is not None and not (_is_plausible(said.begins) and len(report.conditions) < _MAX_CONDITIONS):
+        return Reading(memory, report, is_malformed=True)
     if report.node is None:
         report = replace(report, node=observation.observer, cluster_id=said.cluster_id)
     if said.members:
@@ -102,6 +108,16 @@ def _read(memory: Memory, report: MemberReport, observation: Observation, _other
         memory = replace(memory, numbers=tuple(conditions))
         report = replace(report, conditions=tuple(conditions.values()))
     return Reading(memory, report)
+
+
+def _is_plausible(condition: ProvedCondition) -> bool:
+    """Return whether its times and texts can be shown. A recording can come from anyone."""
+    times_ns = [condition.since_ns]
+    if (outage := condition.outage) is not None:
+        times_ns += (*outage.began_ns, outage.lasted_ns, outage.ended_ns)
+    text = plain_numbers("".join((condition.text, condition.detail, *condition.nodes)))
+    has_times = all(0 <= at_ns < _LAST_NS for at_ns in times_ns if at_ns is not None)
+    return has_times and text.isprintable() and len(condition.nodes) <= MAX_MEMBERS
 
 
 def _with_state(

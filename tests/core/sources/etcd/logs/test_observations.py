@@ -147,6 +147,11 @@ def test_election_during_an_alarm_keeps_its_own_outage() -> None:
     assert summaries(past) == [full, *summaries(KILLED)]
 
 
+def test_incident_that_outlasts_the_logs_has_its_outage() -> None:
+    past = replace(KILLED, faults=(fault("slow_disk", "a", 50, None, is_lost=False),))
+    assert summaries(past) == ["a has a slow disk; b took over; there was no leader for 1.5 to 2.0 s"]
+
+
 def test_follower_that_is_down_does_not_explain_a_transfer() -> None:
     faults = [fault("stopped", "c", 10, None), fault("leader_change", "", 100, 100, is_lost=False)]
     stopped, transfer = incidents(history(led(100, "b", 3, "ab"), faults))
@@ -167,6 +172,15 @@ def test_no_sentence_is_about_a_monitor(cause: str) -> None:
     assert not re.findall(r"(?i).*(?:respon|monitor|connection|poll|report|from here).*", "\n".join(texts))
 
 
-def test_damaged_observation_is_counted() -> None:
-    state, _events = fold(folded(history())[0], Observation("a", 1, at(31 * DAY_S), Kind.LOG, '{"conclusion":7}'))
-    assert (state.observers["a"].malformed, state.health.leader) == (1, "a")
+@pytest.mark.parametrize(
+    "conclusion",
+    [
+        "7",
+        '{"begins":{"cause":"stopped","text":"So.","since_ns":-99999999999999999999999}}',
+        '{"begins":{"cause":"stopped","text":"So.","nodes":["\\u001b[2J"]}}',
+    ],
+)
+def test_damaged_observation_is_counted_and_ignored(conclusion: str) -> None:
+    damaged = Observation("a", 1, at(31 * DAY_S), Kind.LOG, f'{{"conclusion":{conclusion}}}')
+    state, _events = fold(folded(history())[0], damaged)
+    assert (state.observers["a"].malformed, state.health.leader, state.health.findings) == (1, "a", ())
