@@ -1,11 +1,22 @@
 """Each rule declares what docs/rules.md says about it."""
 
+from dataclasses import replace
+
+import pytest
+
 from helios_desktop.core.cluster.rules import RULES
 from tests.docs.rules import MIXIN_ALERTS, counterparts, fires
 
 
-def test_each_rule_says_what_it_reads_when_it_fires_and_what_to_do() -> None:
-    assert [rule.name for rule in RULES.values() if not (rule.reads and fires(rule) and rule.advice)] == []
+def test_each_rule_says_when_it_fires() -> None:
+    assert [rule.name for rule in RULES.values() if not fires(rule)] == []
+
+
+def test_rule_cannot_be_declared_without_what_it_reads_or_without_advice() -> None:
+    with pytest.raises(ValueError, match="what it reads"):
+        replace(RULES["stopped"], reads="")
+    with pytest.raises(ValueError, match="what to do"):
+        replace(RULES["stopped"], advice=())
 
 
 def test_rules_name_only_alerts_that_the_mixin_has() -> None:

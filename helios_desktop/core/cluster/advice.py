@@ -144,8 +144,8 @@ def _command(template: str, arguments: Mapping[str, str], host: str, capabilitie
         command = template.removeprefix(ON_HOST).format_map({**arguments, **programs})
     except (KeyError, ValueError):
         return ""
-    if "{etcdctl}" in template and _is_safe_argument(capabilities.tool_host):
-        host = f"-t {shlex.quote(capabilities.tool_host)}"  # sudo and etcdctl can ask for a password
+    if "{etcdctl}" in template and capabilities.tool_login:
+        host = f"-t {shlex.join(capabilities.tool_login)}"  # sudo and etcdctl can ask for a password
     elif not (host and template.startswith(ON_HOST)):
         return command
     if _PLAIN_WORDS.fullmatch(command):

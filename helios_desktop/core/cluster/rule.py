@@ -118,7 +118,7 @@ class Rule:
 
     name: str
     condition: Condition
-    reads: str = ""
+    reads: str
     mixin_alerts: Sequence[str] = ()
     scope: Scope = Scope.CAUSE
     rank: int
@@ -142,6 +142,10 @@ class Rule:
     is_permanent: bool = False
     lingers_ns: int = 0
     is_about_network: bool = False
+
+    def __post_init__(self) -> None:
+        if not (self.reads and self.advice):
+            raise ValueError(f"the rule {self.name} must say what it reads, and what to do")
 
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Return the findings with their sentences. Those that differ only in their members become one.

@@ -128,13 +128,15 @@ class Cause(StrEnum):
 class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
     """How the cluster's own command line tool reaches a server, for the commands of advice. It contains no secret.
 
-    options: by their names without dashes. Files are only named
-    host:    where the tool has to run, as a destination for ssh; "" for this machine
+    options:      by their names without dashes. Files are only named
+    host:         where the tool has to run, as ssh knows it; "" for this machine
+    ssh_settings: what ssh needs beyond its configuration of that host
     """
 
     options: Mapping[str, str] = MappingProxyType({})
     host: str = ""
     needs_sudo: bool = False
+    ssh_settings: Mapping[str, str] = MappingProxyType({})
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):

@@ -102,7 +102,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect:            the variant of its protocol, only to be shown
     without_metrics:    what cannot be seen if a member serves no metrics, and what helps; "" if it has none anyway
     programs:           fills the placeholders in the commands of advice, such as `{etcdctl}`
-    tool_host:          the destination for ssh on which `{etcdctl}` has to run; "" for this machine
+    tool_login:         the arguments of ssh for the machine on which `{etcdctl}` has to run; none for this one
     """
 
     server: str = "gateway"
@@ -119,7 +119,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect: str = ""
     without_metrics: str = ""
     programs: Mapping[str, str] = MappingProxyType({})
-    tool_host: str = ""
+    tool_login: tuple[str, ...] = ()
 
 
 class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):

@@ -67,10 +67,15 @@ def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds(
 
 def test_etcdctl_runs_on_the_machine_that_has_the_key_and_no_shell_expands_an_address() -> None:
     cluster = PolledCluster(1, calm_s=1)
-    cluster.connect("a", tool=ToolAccess({"key": "/k"}, "ada@cp1", needs_sudo=True))
+    cluster.connect(
+        "a",
+        tool=ToolAccess(
+            {"key": "/k"}, "cp1", needs_sudo=True, ssh_settings={"HostName": "10.0.0.2", "ProxyCommand": "x"}
+        ),
+    )
     state = replace(cluster.state, members={"a": replace(cluster.state.members["a"], address="$(x):1")})
     *ssh, remote = shlex.split(steps_for("starved", ["a"], state)[-1].command)
-    assert ssh == ["ssh", "-t", "ada@cp1"]
+    assert ssh == ["ssh", "-t", "-oHostName=10.0.0.2", "cp1"]
     assert remote.startswith("sudo etcdctl --key=/k --endpoints='$(x):1' ")
 
 

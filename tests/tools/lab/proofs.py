@@ -88,16 +88,18 @@ async def advice(lab: Lab) -> str:
     state = ClusterState()
     for observation in (await _connected(lab)).observations():
         state, _events = fold(state, observation)
-    nodes = ((await lab.leader()).name,)
-    incidents = [Incident(subject="", cause=one, nodes=nodes, since_ns=0, phrases=("", "")) for one in _ADVISED]
+    # Commands avoid the member that an incident is about, so the first ones need the login to another node.
+    about = {"mixed_versions": "n1", "starved": (await lab.leader()).name}
+    incidents = [
+        Incident(subject="", cause=cause, nodes=(node,), since_ns=0, phrases=("", "")) for cause, node in about.items()
+    ]
     commands = [step.command for one in incidents for step in steps(one, state, str) if "etcdctl" in step.command]
     for command in commands:
         process = lab.spawn(LAPTOP, lab.laptop.as_user(["bash", "-c", command]), "control.log")
         assert await asyncio.to_thread(process.wait) == 0, f"this fails: {command}"
-    return f"{len(commands)} commands work, such as {commands[-1]}"
+    return f"{len(commands)} commands work, such as {commands[0]}"
 
 
-_ADVISED: Final = ("mixed_versions", "starved")
 _KEPT_FILES: Final = re.compile(
     r"/var/log|/run/sudo|/var/lib/sudo|/run/motd|/run/sshd\.pid|/home/\w+/\.sudo_as_admin"
     r"|/tmp$|/home/me/\.(local|cache|config)"

@@ -29,7 +29,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 RULE = Rule(
     name="slow_link",
     condition=_find,
-    reads="the round trips that each member measures to its peers, and publishes every 30 s",
+    reads="the round trips that each member measures to its peers, and publishes twice per minute",
     mixin_alerts=("etcdMemberCommunicationSlow",),
     rank=37,
     label="Slow link",

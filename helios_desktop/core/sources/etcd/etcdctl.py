@@ -1,8 +1,11 @@
 """The options with which `etcdctl` reaches a member as the monitor does, so that the commands of advice work. Pure."""
 
+import re
 import shlex
 from collections.abc import Collection
 from typing import Final
+
+from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.sources.address import Address
@@ -11,6 +14,8 @@ from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
 _OPTIONS: Final = ("endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "user")
 _DEFAULT_ENDPOINT: Final = f"http://127.0.0.1:{DEFAULT_PORT}"
 _MAX_LENGTH: Final = 500
+_SSH_SETTINGS: Final = ("User", "Port", "HostName", "ProxyJump")
+_SSH_VALUE: Final = re.compile(r"[\w:\[][\w.:@,/\[\]-]{0,500}", re.ASCII)
 
 
 def etcdctl_options(
@@ -35,7 +40,15 @@ def with_login(access: ToolAccess, user: str, variables: Collection[str]) -> Too
         for name, value in {**access.options, "user": user}.items()
         if value and (access.host or f"ETCDCTL_{name.upper().replace('-', '_')}" not in variables)
     }
-    return ToolAccess(options, access.host, access.needs_sudo)
+    return replace(access, options=options)
+
+
+def ssh_arguments(access: ToolAccess) -> tuple[str, ...]:
+    """Return the arguments of ssh for the machine; none if there is none, or if a recording has planted others."""
+    settings = {name: access.ssh_settings[name] for name in _SSH_SETTINGS if name in access.ssh_settings}
+    if not all(map(_SSH_VALUE.fullmatch, (access.host, *settings.values()))):
+        return ()
+    return (*(f"-o{name}={value}" for name, value in settings.items()), access.host)
 
 
 def etcdctl_command(access: ToolAccess) -> str:

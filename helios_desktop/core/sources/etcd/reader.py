@@ -25,7 +25,7 @@ from helios_desktop.core.model.report import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd import metrics
-from helios_desktop.core.sources.etcd.etcdctl import etcdctl_command
+from helios_desktop.core.sources.etcd.etcdctl import etcdctl_command, ssh_arguments
 from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
 from helios_desktop.core.sources.etcd.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
 from helios_desktop.core.sources.etcd.metrics import Scrape
@@ -129,7 +129,7 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
     )
     if change.tool is not None:
         programs = {**CAPABILITIES.programs, "etcdctl": etcdctl_command(change.tool)}
-        capabilities = replace(capabilities, programs=programs, tool_host=change.tool.host)
+        capabilities = replace(capabilities, programs=programs, tool_login=ssh_arguments(change.tool))
     return Reading(memory, report, capabilities)
 
 

@@ -345,9 +345,8 @@ class SshRoute:
         found = site.distribution
         files = ("", "", "") if found is None else (found.ca_file, found.cert_file, found.key_file)
         address = replace(address, scheme="https") if self.is_encrypted else address
-        login = replace(site.machine.address, host=site.machine.name, path="")
-        host = str(login) if login.port else f"{login.user}@{login.host}".removeprefix("@")
-        return ToolAccess(etcdctl_options(address, *files, skips_verify=tls.skips_verify), host, site.needs_sudo)
+        options = etcdctl_options(address, *files, skips_verify=tls.skips_verify)
+        return ToolAccess(options, site.machine.address.host, site.needs_sudo, site.machine.overrides)
 
     async def close(self) -> None:
         """End the logins that no other route uses."""

@@ -152,11 +152,15 @@ class SshMachine:
         self.logins.reset()
         self._machines.questions.declined.clear()
 
-    def _destination(self, *options: str) -> tuple[str, ...]:
-        """`Address` has checked user, host, peer and jump hosts."""
+    @property
+    def overrides(self) -> dict[str, str]:
+        """The settings of ssh that the login adds to those of the host. `Address` has checked their values."""
         values = {"User": self.address.user, "Port": self.address.port, "HostName": self.peer}
         values["ProxyJump"] = jump_hosts_text(self._machines.jump_hosts)
-        return (*options, *(f"-o{name}={value}" for name, value in values.items() if value), "--", self.address.host)
+        return {name: str(value) for name, value in values.items() if value}
+
+    def _destination(self, *options: str) -> tuple[str, ...]:
+        return (*options, *(f"-o{name}={value}" for name, value in self.overrides.items()), "--", self.address.host)
 
     async def _read_settings(self) -> dict[str, str]:
         output = bytearray()
