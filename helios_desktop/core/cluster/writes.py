@@ -177,7 +177,8 @@ def _twice(evidence: Evidence, node: str, field: str) -> bool:
 def _keeps_failing(evidence: Evidence, node: str) -> bool:
     """Return whether writes fail, and not only the last ones from before a repair."""
     last = evidence.measurements(node)[-2:]
-    return _twice(evidence, node, "failed") and last[1].pending >= last[0].pending - 1
+    # One fewer can be chance, unless it was the last one.
+    return _twice(evidence, node, "failed") and last[1].pending >= last[0].pending - bool(last[1].pending)
 
 
 def _why_blocked(evidence: Evidence, node: str) -> str:

@@ -11,8 +11,10 @@ from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run, replay
 from tests.tools.lab.slowed import slowed
 from tests.tools.lab.table import course, result_of
 
-RUNS: Final = (*FAULTS, "too-many-requests-on-a-busy-machine")
+RUNS: Final = (*FAULTS, "too-many-requests-on-a-busy-machine", "mtu-black-hole-seen-late")
 SLOW_MISTAKES: Final = {
+    # A member is blocked for too short a time to be seen twice. Its silence and its links are then two incidents.
+    "mtu-black-hole-seen-late": ["late: 2 incidents instead of 1"],
     # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
     "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s"],
 }
