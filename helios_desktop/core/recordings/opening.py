@@ -68,9 +68,12 @@ class Opener:
         return replay, found.sentence
 
     def _find_readable(self, path: Path, now_ns: int) -> _Readable:
+        is_other_version = False
         try:
             with open_reader(path) as reader:
-                if not needs_rebuild(reader) and _is_intact(reader):
+                is_sound = _is_intact(reader)
+                is_other_version = is_sound and needs_rebuild(reader)
+                if is_sound and not is_other_version:
                     manifest = read_manifest(reader)
                     return _Readable(path, manifest, _start_ns(reader, manifest))
         except RecordingError as error:
@@ -78,15 +81,15 @@ class Opener:
                 raise
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
-        return self._repair(path, now_ns)
+        return self._repair(path, now_ns, is_other_version=is_other_version)
 
-    def _repair(self, path: Path, now_ns: int) -> _Readable:
+    def _repair(self, path: Path, now_ns: int, *, is_other_version: bool) -> _Readable:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
         rebuilt = rebuild(path, target, Creator(program_version(), now_ns))
         with open_reader(target) as reader:
             found = _Readable(target, rebuilt.manifest, _start_ns(reader, rebuilt.manifest))
-        reason = f"{path} is damaged, or was recorded by another version of Helios Desktop."
+        reason = f"{path} {'was recorded by another version of Helios Desktop' if is_other_version else 'is damaged'}."
         if rebuilt.lost:
             reason = (
                 f"{path} is damaged: at least {rebuilt.lost} message could not be read, and is shown as a gap."

@@ -100,7 +100,7 @@ async def test_a_damaged_recording_is_recovered_into_a_copy(recording: Path, ope
 async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recording: Path, opener: Opener) -> None:
     damage_page_of(recording, "event_type", is_root=True)
     replay, sentence = await opener.open(recording, BEGIN_NS)
-    assert "You see a temporary copy" in sentence
+    assert "is damaged. You see a temporary copy" in sentence
     with JournalReader(replay.history) as reader:
         assert reader.extent().observations == 2 * SECONDS + 1
     await replay.close()
@@ -110,7 +110,7 @@ async def test_a_recording_of_another_version_is_reprocessed(tmp_path: Path, ope
     path = tmp_path / "old.journal"
     picture = await recorded(path, fold=FOLD_VERSION + 1)
     replay, sentence = await opener.open(path, BEGIN_NS)
-    assert sentence.startswith(f"{path} is damaged, or was recorded by another version of Helios Desktop. ")
+    assert sentence.startswith(f"{path} was recorded by another version of Helios Desktop. ")
     assert replay.history != path
     with JournalReader(replay.history) as reader:
         assert {run.fold for run in reader.runs()} == {FOLD_VERSION}
