@@ -322,16 +322,9 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
     elif later_ns is not None:
         marks += [TimelineMark(since_ns, "The first member was lost"), mark(later_ns, rule.begins)]
     elif rule.begins:
-        # The time of a loss is that of the last sign of life, unless a gateway has reported the loss, which is later.
-        is_direct = not incident.is_logged and any(one.capabilities.is_own_process for one in state.observers.values())
-        is_loss = rule.begins.startswith("{nodes}")
-        marks.append(
-            mark(since_ns, rule.begins)._replace(more=f"{'after' if is_direct else 'around'} this time" * is_loss)
-        )
-    last = []
-    if rule.ends and over_ns is not None:
-        is_plain = incident.is_planned or incident.times > 1
-        last.append(mark(over_ns, rule.ends if is_plain else _LAST_MARKS.get(incident.ending, rule.ends)))
+        when = f"{'after' if _begins_with_last_report(incident, rule, state) else 'around'} this time"
+        marks.append(mark(since_ns, rule.begins)._replace(more=when * rule.begins.startswith("{nodes}")))
+    last = [mark(over_ns, _last_mark(incident, rule))] if rule.ends and over_ns is not None else []
     marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()
     if outage is not None and outage.shortest_ns:
         where = "" if outage.is_proved else incident.worded("on the members that responded")
@@ -341,6 +334,25 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
             if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > NOTICEABLE_S * NS for one in marks + last):
                 marks.append(TimelineMark(at_ns, what, where))
     return tuple(sorted([*marks[: MAX_MARKS - 1], *last], key=lambda one: one.at_ns))
+
+
+def _begins_with_last_report(incident: Incident, rule: Rule, state: ClusterState) -> bool:
+    """Return whether its members certainly still worked when it began.
+
+    A gateway reports a loss later, a member that is cut off goes on reporting, and an effect can be seen first.
+    """
+    is_direct = not incident.is_logged and any(one.capabilities.is_own_process for one in state.observers.values())
+    own_ns = (one.at_ns for one in incident.clues if one.kind in (incident.cause, LOST_CLUE))
+    return is_direct and not rule.is_about_network and incident.since_ns <= min(own_ns, default=0)
+
+
+def _last_mark(incident: Incident, rule: Rule) -> str:
+    if rule.disturbs and rule.is_about_network:
+        # Each symptom of a bad network keeps the incident open, also after the one that names it has ended.
+        seen = {one.cause for one in incident.clues if one.cause in RULES}
+        if seen - {rule.name, "slow_writes"}:
+            return "The last symptom ended"
+    return rule.ends if incident.is_planned or incident.times > 1 else _LAST_MARKS.get(incident.ending, rule.ends)
 
 
 def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ...]:

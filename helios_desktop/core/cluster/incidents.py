@@ -308,6 +308,8 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     back_ns = incident.back_ns or max(state.now_ns - rule.lingers_ns, incident.since_ns)
     if any(one.kind == "restarted" and one.node in nodes and one.after_ns > back_ns for one in state.changes):
         back_ns = state.now_ns  # it was down again, too briefly to be seen
+    if rule.disturbs and rule.is_about_network and incident.outage is not None and state.outages:
+        back_ns = max(back_ns, state.outages[-1].ended_ns or 0)  # a network that still causes elections is not well
     has_restarted = any(
         one.kind == "restarted" and one.node in nodes and one.at_ns >= incident.since_ns for one in state.changes
     )

@@ -139,11 +139,19 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
         return True
     if leader in evidence.valid:
         has_denied = observer.report.has_role(Role.FOLLOWER) and _term(observer) >= (term or 0)
-        return observer.report.reported_ns < reported_ns and not has_denied
+        return observer.report.reported_ns < reported_ns and not (has_denied or _has_resigned(leader, term, evidence))
     if is_reported_stopped(observer):
         return False
     # If the member stopped together with its server, the others notice that soon.
     return not observer.is_refused or reported_ns > (observer.last_ns or 0) + evidence.capabilities.contact_timeout_ns
+
+
+def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
+    """Return whether a member has led this term, and has had no leader since. Its followers learn that later."""
+    last, role = next(reversed(evidence.state.leaderships), None), evidence.valid[leader].report.role
+    if last is None or role is None or (last.leader, last.term) != (leader, term):
+        return False
+    return role.value is Role.CANDIDATE and role.at_ns > last.since_ns
 
 
 def _is_steady_follower(observer: ObserverState) -> bool:

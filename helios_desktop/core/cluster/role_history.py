@@ -12,15 +12,18 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth, Reachability
+from helios_desktop.core.cluster.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState, NodeState, RoleSpan
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
 
 MAX_ROLE_SPANS: Final = 500
 """The maximum number of spans that are kept per node."""
 MAX_REMOVED: Final = 32
 """The maximum number of removed nodes whose role history is kept. The one removed first is dropped first."""
+_CONFIRMED_WITHIN_NS: Final = 15 * NS
+"""If a member was unknown for longer, it may have worked meanwhile without the monitor seeing it."""
 
 Spans = tuple[RoleSpan, ...]
 
@@ -66,13 +69,26 @@ def update_role_spans(
     updated = dict(spans)
     for name, member in health.members.items():
         term = _present_term(member, nodes.get(name), health)
-        updated[name] = _begin_span(spans.get(name, ()), RoleSpan(member.role, term, now_ns, member.reachability))
+        own = _with_earlier_loss(spans.get(name, ()), member, now_ns)
+        updated[name] = _begin_span(own, RoleSpan(member.role, term, now_ns, member.reachability))
     for name in spans.keys() - health.members.keys():
         updated[name] = _begin_span(spans[name], RoleSpan(None, None, now_ns))
     gone = sorted((own[-1].since_ns, name) for name, own in updated.items() if own[-1].role is None)
     for _since_ns, name in gone[:-MAX_REMOVED]:
         del updated[name]
     return spans if updated == spans else updated
+
+
+def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans:
+    """Return the spans of a member, in which the seconds that it took to confirm its loss count as lost."""
+    if not member.is_lost or member.since_ns is None or not spans or spans[-1].reachability in LOST:
+        return spans
+    since_ns, first = max(member.since_ns, now_ns - _CONFIRMED_WITHIN_NS), len(spans)
+    while first > 1 and (span := spans[first - 1]).since_ns >= since_ns:
+        if span.role is None or span.reachability is not Reachability.UNKNOWN:
+            break
+        first -= 1
+    return (*spans[:first], *(replace(span, reachability=member.reachability) for span in spans[first:]))
 
 
 def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:

@@ -386,6 +386,8 @@ def update_outages(
     if is_down:
         statuses = filter(None, map(evidence.status, verdict.blocked or evidence.valid))
         lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
+        if leadership.exists is False:
+            lasted_ns = max(lasted_ns, _leaderless_until_ns(evidence))
         outage = replace(outage, lasted_ns=lasted_ns, is_proved=not verdict.is_blocked_here)
         if leadership.exists and outage.shortest_ns >= 2 * evidence.paced(_STOPPED_NS) and not outage.is_leaderless:
             outage = replace(outage, had_leader=True)
@@ -395,6 +397,16 @@ def update_outages(
     elif not _is_crawling(outage, evidence):
         outage = _end_outage(outage, evidence, leadership, verdict)
     return (*outages[1 - MAX_SPANS :], replace(outage, is_leaderless=outage.is_leaderless or is_leaderless))
+
+
+def _leaderless_until_ns(evidence: Evidence) -> int:
+    """Return until when statuses show that too few members were left for a leader. Older ones do not matter."""
+    stopped = {node for node, one in evidence.observers.items() if is_reported_stopped(one)} & evidence.voters
+    statuses = filter(None, map(evidence.status, evidence.voters - stopped))
+    times_ns = sorted((one.after_ns for one in statuses if one.has_leader is False), reverse=True)
+    return next(
+        (at_ns for count, at_ns in enumerate(times_ns, len(stopped) + 1) if evidence.lacks_quorum_without(count)), 0
+    )
 
 
 def _has_backlog(evidence: Evidence, node: str) -> bool:

@@ -154,7 +154,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     outage:       the longest time without writes that belongs to it; outages: how many there were
     votes:        the fewest votes that were left while it lasted
     wrote:        writes were seen while it lasted
-    detail:       what was measured, such as `p99 WAL fsync 480 ms`; value: the number in it, if it has one
+    detail:       what was measured, such as `p99 WAL fsync up to 480 ms`; value: the number in it, if it has one
     times:        how often it came back soon after it seemed to be over, plus one
     back_ns:      while it is open: since when it has seemed to be over
     is_begin_seen: False if `since_ns` is only when it was first seen, so that it may be older

@@ -10,10 +10,11 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.health import Reachability
 from helios_desktop.core.cluster.incident_story import IncidentStory, incident_story
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.declaration import EFFECTS
@@ -216,3 +217,35 @@ def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() 
 
 def test_new_learner_is_called_a_learner() -> None:
     assert "n4 added as a learner" in lab_story("learner-by-snapshot").why
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_member_that_was_lost_after_a_time_still_worked_then(name: str) -> None:
+    truth = lab_incidents(name)[0]
+    for story in recorded_stories(name):
+        if story.marks and story.marks[0].more == "after this time":
+            at_s = (story.marks[0].at_ns - truth.zero_ns) / NS
+            assert any(-0.3 < mark.at - at_s < 5 for mark in truth.marks), story.text
+
+
+def test_member_that_is_cut_off_goes_on_reporting_so_its_loss_has_no_earliest_time() -> None:
+    assert lab_story("one-way-cut").marks[0].more == "around this time"
+
+
+def test_end_of_a_bad_network_is_that_of_its_last_symptom() -> None:
+    incident = Incident(subject="", cause="lost_packets", since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "Entries arrived again"
+    incident = replace(incident, clues=(Clue(kind="broken_link"),))
+    assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "The last symptom ended"
+
+
+def test_timeline_of_a_replaced_member_has_each_change() -> None:
+    removed, added = recorded_stories("replace-member")[0].marks
+    assert (removed.what, added.what) == ("n2 was removed", "n2 was added")
+    assert added.at_ns - removed.at_ns == pytest.approx(15 * NS, abs=NS)
+
+
+def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
+    _truth, (stop, _disk), state = lab_incidents("killed-follower-and-slow-disk")
+    first = next(one for one in state.role_spans[stop.node] if one.since_ns > stop.since_ns)
+    assert first.reachability is Reachability.UNREACHABLE

@@ -155,3 +155,17 @@ def test_advice_for_a_reported_stop_has_no_doubt_about_a_firewall() -> None:
     assert "firewall" not in incident_story(incident, demo.state, UTC).text
     guess = replace(demo.state, open_incidents=(replace(incident, is_probable=True),))
     assert "firewall" in incident_story(incident, guess, UTC).text
+
+
+def test_time_without_a_leader_lasts_until_a_stopped_member_is_started() -> None:
+    demo = Demo()
+    demo.run(10)
+    leader = demo.state.health.leader or ""
+    follower = next(node for node in demo.state.members if node != leader)
+    for node in (leader, follower):
+        demo.cluster.inject(Stop(node))
+    demo.run(14)  # the last periodic status is 4 s old
+    started_ns = demo.cluster.time_ns()
+    demo.cluster.inject(Start(follower))
+    demo.run(10)
+    assert demo.state.outages[-1].lasted_ns >= started_ns

@@ -58,3 +58,15 @@ def test_restored_snapshot_is_lost_data_only_if_the_revision_is_lower(missing: i
         cluster.connect(name)
     cluster.run(30)
     assert ("data_lost" in [one.cause for one in cluster.incidents]) == bool(missing)
+
+
+def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still_name_it() -> None:
+    cluster = PolledCluster()
+    cluster.change("a", leader="")
+    cluster.load.per_second = 0
+    cluster.change("bc", responds=False)
+    cluster.run(1)
+    cluster.change("bc", responds=True)
+    cluster.change("a", responds=False)
+    cluster.run(1)
+    assert cluster.state.health.leader is None

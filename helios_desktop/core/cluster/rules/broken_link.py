@@ -1,12 +1,17 @@
 """A member misses links to peers that run and take part. A cut and heavy packet loss look the same."""
 
 from collections.abc import Iterator
+from itertools import pairwise
 from typing import Final
+
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import LOST, Finding
 from helios_desktop.core.cluster.measured import measured_members
 from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
@@ -14,9 +19,32 @@ _RECONNECT_NS: Final = 30 * NS
 """After a member is back, its peers can take this long to give up their old connections to it. 17 s were measured."""
 _FIRST_LINK_NS: Final = 6 * NS
 """Even if they had all links since, it may take this long: the count is only an upper limit."""
+_IN_TURN_NS: Final = 20 * NS
+"""Links that fail within this time have one cause."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
+    found = list(_missing_links(facts))
+    yield from found
+    back = {node for node, report in measured_members(facts) if _has_link_again(facts, node, report)} if found else ()
+    # One link has two ends, and a cut does not move.
+    if len(back) > 1 and len(nodes := sorted({*back, *(one.nodes[0] for one in found)})) > 2:
+        text = "Links fail in turn, for seconds at a time, probably because of packet loss."
+        clue = Clue(kind="broken_link:in_turn", text=text, message=found[0].evidence)
+        yield replace(found[0], nodes=tuple(nodes), text=text, clues=(clue,))
+
+
+def _has_link_again(facts: Facts, node: str, report: MemberReport) -> bool:
+    """Return whether the member has lately lost a link and got it back, while all members took part."""
+    peers = sum(one.is_started for one in facts.state.members.values()) - 1
+    recent = [one for one in report.measurements if one.links is not None and facts.now_ns - one.at_ns <= _IN_TURN_NS]
+    lost_ns = [one.at_ns for one, after in pairwise(recent) if (after.links or 0) < peers <= (one.links or 0)]
+    if not lost_ns or facts.evidence.missing_links(node):
+        return False
+    return all(_took_part(facts, one, lost_ns[-1], lost_ns[-1] - _FIRST_LINK_NS) for one in facts.members)
+
+
+def _missing_links(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         missing, since_ns = facts.evidence.missing_links(node), report.measurements[-1].links_since_ns
         if not missing or since_ns is None or len(report.measurements) < 2:
@@ -91,6 +119,7 @@ RULE = Rule(
             "Look for rejected peer connections in the log of {node}.",
             command=ON_HOST + "journalctl -u {unit} {period} -g peer",
         ),
+        Step("Look for errors and dropped packets on its network interface.", command=ON_HOST + "ip -s link"),
     ),
     graphs=(
         Graph(

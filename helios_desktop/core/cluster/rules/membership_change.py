@@ -7,6 +7,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.losses import PLANNED_NS, changes, is_awaited
 from helios_desktop.core.cluster.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
@@ -23,9 +24,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return
     incident = facts.incident(cause="membership_change")
     since_ns = min(one.at_ns for one in recent) if incident is None else incident.since_ns
-    phrases = []
+    phrases, marks = [], list[Clue]()
     for kind in ("removed", "added"):
         found = changes(facts, kind, facts.now_ns - since_ns + NS)
+        marks += (_mark(facts, one, number) for number, one in enumerate(found))
         if names := sorted({one.node for one in found}):
             are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
             role = " as a learner" if len(names) == 1 else " as learners"
@@ -34,12 +36,23 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if waiting:
         text = f"{waiting[0].node} takes no part yet."
     level = Health.DEGRADED if waiting else Health.HEALTHY
-    clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text)]
+    clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text), *marks]
     for node in sorted({one.node for one in recent} & facts.evidence.valid.keys()):
         if any(one.is_receiving_snapshot for one in facts.evidence.measurements(node)):
             shown, report = f"{node} gets the data as a snapshot.", facts.evidence.valid[node].report
             clues.append(Clue(kind="membership_change:snapshot", node=node, text=shown, message=report.measured))
     yield Finding(text=text, level=level, since_ns=since_ns, detail=", ".join(phrases), clues=tuple(clues))
+
+
+def _mark(facts: Facts, change: MemberChange, number: int) -> Clue:
+    """Return the mark of a change. A new member has its name only once it has started, and then replaces the mark."""
+    member = facts.state.members.get(change.node)
+    return Clue(
+        kind=f"membership_change:{change.kind}:{number}",
+        at_ns=change.at_ns,
+        mark=f"{change.node} was {change.kind}",
+        value=float(member is not None and member.is_started),
+    )
 
 
 def _was_learner(facts: Facts, node: str, since_ns: int) -> bool:
@@ -57,7 +70,7 @@ RULE = Rule(
     active="the members are being changed ({detail})",
     resolved="the members were changed ({detail})",
     why="the cluster agreed on a new member list: {detail}",
-    begins="The first change was made",
+    begins="",
     ends="",
     advice=(
         Step(

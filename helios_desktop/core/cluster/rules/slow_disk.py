@@ -42,13 +42,14 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
     if found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.incident(node, "slow_disk") else 0):
         return None
     p99_ms = max(_p99_ms(writes) for _one, writes in slow)
-    p99, recommended = latency_text(two_digits(p99_ms)), latency_text(slow[0][1].recommended_ms)
+    # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
+    p99, recommended = f"up to {latency_text(two_digits(p99_ms))}", latency_text(slow[0][1].recommended_ms)
     text = f"The disk of {node} is slow: p99 {name} {p99}, recommended is less than {recommended}."
     within = age_text(found[-1][0].at_ns - start_ns([found[0][0]]))
     clue = Clue(
         kind=f"slow_disk:{name}",
         node=node,
-        text=f"The p99 {name} of {node} reaches {p99}. Recommended: less than {recommended}.",
+        text=f"The p99 {name} of {node} is {p99}. Recommended: less than {recommended}.",
         message=report.measured,
         value=p99_ms if slow[-1][0] is report.measurements[-1] else 0,
         graph=name.lower().replace(" ", "_"),

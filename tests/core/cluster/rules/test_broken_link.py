@@ -43,3 +43,27 @@ def test_link_that_is_missed_before_its_member_is_no_broken_link() -> None:
     for _second in range(10):
         assert "broken_link" not in dict(cluster.found)
         cluster.run(1)
+
+
+def test_links_that_fail_in_turn_name_all_their_members_and_packet_loss() -> None:
+    cluster = PolledCluster(size=5, calm_s=20)
+    for node, peer, seconds in (("b", "c", 8), ("d", "e", 8)):
+        cluster.change(node, cut=peer)
+        cluster.run(seconds)
+        cluster.change(node, cut="")
+    cluster.run(30)
+    assert cluster.story == [("broken_link", "bcde", True)]
+    assert any("packet loss" in one.text for one in cluster.incidents[0].clues)
+
+
+def test_links_are_not_well_again_before_the_elections_end() -> None:
+    cluster = PolledCluster(calm_s=20)
+    cluster.change("b", cut="c")
+    cluster.run(8)
+    cluster.change("b", cut="")
+    cluster.run(4)
+    elected_ns = cluster.now_ns
+    cluster.change("abc", term=3)
+    cluster.run(30)
+    (incident,) = cluster.incidents
+    assert (incident.until_ns or 0) > elected_ns
