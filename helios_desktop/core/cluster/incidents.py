@@ -39,6 +39,8 @@ _RECONNECT_NS: Final = 35 * NS
 """After this time, a member's own server should be connected again, and has shown whether its process restarted."""
 _FOUND_NS: Final = 4 * NS
 """What seems to begin this soon after the first status can be older."""
+_AVERAGE_FADES_NS: Final = 60 * NS
+"""For this long after a fault, the average round trips that members publish can still be high."""
 _SETTLE_S: Final = (8, 20, 60)
 """How long all must be well until an incident is resolved: the first time, the second time, and from then on."""
 _CONDITION_SETTLE_S: Final = 3
@@ -332,6 +334,8 @@ def _is_lasting(incident: Incident, findings: Sequence[Finding], facts: Facts) -
     if incident.back_ns is not None and max(causes_ns, default=0) > incident.back_ns:
         return True  # it happened again, although that is over as well
     present = [one for one in findings if one.level is not Health.HEALTHY]
+    if incident.cause != "slow_link" and facts.now_ns - (incident.back_ns or facts.now_ns) <= _AVERAGE_FADES_NS:
+        present = [one for one in present if one.cause != "slow_link"]
     is_lost = any(facts.members[node].is_lost for node in incident.nodes if node in facts.members)
     is_loss = not RULES[incident.cause].disturbs and _scope(incident.cause) is Scope.CAUSE and bool(incident.nodes)
     return bool(present) and (not is_loss or is_lost or any(one.cause == incident.cause for one in present))

@@ -42,3 +42,14 @@ def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link()
 )
 def test_what_only_looks_like_a_slow_link(names: str, values_ms: tuple[float, ...]) -> None:
     assert publishing(names, *values_ms).story == []
+
+
+def test_average_that_is_still_high_does_not_prolong_a_broken_link() -> None:
+    cluster = publishing("ab", 1, 1.1, 180, 240)
+    cluster.change("b", cut="c")
+    cluster.run(8)
+    cluster.change("b", cut="")
+    cluster.change("ab", round_trip_ms=80)
+    repaired_ns = cluster.now_ns
+    cluster.run(60)
+    assert cluster.incidents[0].until_ns == pytest.approx(repaired_ns, abs=6e9)
