@@ -6,6 +6,8 @@ All of this is from the source code of each distribution. `docs/etcd.md` says wh
 from typing import Final, NamedTuple
 
 DEFAULT_PORT: Final = 2379
+PROGRAMS: Final = {"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": "etcd"}
+"""See `Capabilities.programs`."""
 
 
 class MetricsPort(NamedTuple):

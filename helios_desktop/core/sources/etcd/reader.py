@@ -25,6 +25,7 @@ from helios_desktop.core.model.report import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd import metrics
+from helios_desktop.core.sources.etcd.distributions import PROGRAMS
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_command, ssh_arguments
 from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
 from helios_desktop.core.sources.etcd.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
@@ -58,7 +59,7 @@ CAPABILITIES: Final = Capabilities(
         "Without them, slow disks, a database that fills up, waiting writes and broken links are not seen. "
         "Connect with ssh://, or start etcd with --listen-metrics-urls and specify that port with --metrics-port."
     ),
-    programs={"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": "etcd"},
+    programs=PROGRAMS,
 )
 _KEPT_DATA_HASHES: Final = 16
 """A confirmed difference must outlast later comparisons that have no result."""
