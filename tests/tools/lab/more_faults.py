@@ -15,7 +15,7 @@ from tests.tools.lab.relay import Relay
 
 
 @contextlib.asynccontextmanager
-async def _delayed_calls(lab: Lab, member: Member, calls: str, delay_s: float) -> AsyncIterator[None]:
+async def delayed_calls(lab: Lab, member: Member, calls: str, delay_s: float) -> AsyncIterator[None]:
     """Delay these system calls of a member."""
     inject = f"inject={calls}:delay_enter={round(delay_s * 1000)}ms"
     command = ["strace", "-f", "-e", f"trace={calls}", "-e", inject, "-p", member.process.pid]
@@ -85,7 +85,7 @@ async def long_defragmentation(lab: Lab) -> None:
     await lab.build()
     leader, member, _ = await lab.watch()
     # Its last step is a rename. A delay there blocks the member as a large database does.
-    async with _delayed_calls(lab, member, "/^rename", lab.fault_s):
+    async with delayed_calls(lab, member, "/^rename", lab.fault_s):
         lab.begin(f"{member} is defragmented", [member])
         lab.watch_late(leader)
         await lab.order(member, "maintenance/defragment", {}, lab.fault_s + 30)
@@ -146,7 +146,7 @@ async def killed_follower_and_slow_disk(lab: Lab) -> None:
     leader, killed, slow = await lab.watch()
     lab.begin(f"{killed} is killed, and each sync of {slow} takes 600 ms", [killed, slow])
     await killed.kill()
-    async with _delayed_calls(lab, slow, "fdatasync,fsync", 0.6):
+    async with delayed_calls(lab, slow, "fdatasync,fsync", 0.6):
         await lab.hold(leader)
     killed.start()
     await lab.repaired(f"{killed} starts, and the disk is fast again")

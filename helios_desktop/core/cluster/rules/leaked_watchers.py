@@ -31,7 +31,7 @@ def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
         return None
     is_swollen = (last.memory_bytes or 0) >= 1.5 * (first.memory_bytes or 0) > 0
     is_jump = is_swollen and last.watchers >= max(first.watchers + 2 * _MANY, 3 * first.watchers)
-    return first if is_jump or (is_open and last.watchers >= 1.25 * first.watchers) else None
+    return first if is_jump or (is_open and last.watchers >= first.watchers + 2 * _MANY) else None
 
 
 def _added_in_cluster(facts: Facts, since_ns: int) -> int:

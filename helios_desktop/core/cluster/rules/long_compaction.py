@@ -19,6 +19,8 @@ from helios_desktop.core.model.timestamps import NS
 _LONG_STEP_MS: Final = 250
 _MIN_BLOCKED_MS: Final = 2_000
 _BEFORE_NS: Final = 3 * NS
+_SLOW_SYNC_MS: Final = 100
+_SLOW_ANYWAY: Final = ("overload", "slow_disk", "not_applying")
 
 
 def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
@@ -35,11 +37,13 @@ def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         during = _compaction(report.measurements)
-        if not during:
+        if not during or facts.members[node].is_lost:
             continue
         since_ns, incident = start_ns(during), facts.incident(node)
-        # A step includes the time for which it waits for the database, so an overload makes it long, too.
-        if incident is not None and incident.cause == "overload" and incident.since_ns < since_ns - _BEFORE_NS:
+        # A step also takes long if it waits for an overloaded member, or for a disk that is slow even for the log.
+        if incident is not None and incident.cause in _SLOW_ANYWAY and incident.since_ns < since_ns - _BEFORE_NS:
+            continue
+        if min((one.sync_ms for one in during[-2:] if one.sync_ms is not None), default=0) >= _SLOW_SYNC_MS:
             continue
         blocked_ms = sum(one.compaction_ms for one in during)
         longest_ms = max(one.compaction_ms / max(1, one.compaction_steps) for one in during)
@@ -89,7 +93,7 @@ _PREVENT: Final = (
 RULE = Rule(
     name="long_compaction",
     condition=_find,
-    rank=34,
+    rank=27,
     reads="the revision of the last compaction, the time of its steps, and the applied index",
     label="Long compaction",
     active="a compaction is {probably}blocking writes {where}",
