@@ -17,7 +17,14 @@ from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.role_history import leadership_intervals
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import Array, Series
-from helios_desktop.core.model.formatting import amount_text, latency_text, rate_text, share_text, tick_time_text
+from helios_desktop.core.model.formatting import (
+    amount_text,
+    bytes_text,
+    latency_text,
+    rate_text,
+    share_text,
+    tick_time_text,
+)
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
 
@@ -36,8 +43,8 @@ _TEXTS: Final[Mapping[str, Callable[[float | None], str]]] = {
     "ms": latency_text,
     "/s": rate_text,
     "%": share_text,
-    "MB": partial(amount_text, unit="MB"),
-    "MB/s": partial(amount_text, unit="MB/s"),
+    "B": bytes_text,
+    "B/s": partial(bytes_text, unit="B/s"),
     "": amount_text,
 }
 

@@ -301,8 +301,13 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
 
 
 def _later_cause_ns(incident: Incident) -> int | None:
-    """Return when the cause began if that was well after the loss of a member, like a split brain after a partition."""
+    """Return when the cause began if that was after its root cause, or well after the loss of a member.
+
+    A split brain follows a partition in that way.
+    """
     own_ns = min((one.at_ns for one in incident.clues if one.cause == incident.cause), default=0)
+    if root_cause(incident.cause, incident.clues):
+        return max(own_ns, incident.since_ns)
     losses = (one for one in incident.clues if one.cause in (LOST_CLUE, "stopped") and one.cause != incident.cause)
     is_later = any(max(one.at_ns, incident.since_ns) < own_ns - _LATER_NS for one in losses)
     return own_ns if is_later and RULES[incident.cause].rank < RULES["crash_loop"].rank else None
@@ -320,7 +325,8 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
     elif not incident.is_begin_seen:
         marks.append(TimelineMark(since_ns, "First seen;", "it may have begun earlier"))
     elif later_ns is not None:
-        marks += [TimelineMark(since_ns, "The first member was lost"), mark(later_ns, rule.begins)]
+        root = root_cause(rule.name, incident.clues)
+        marks += [mark(since_ns, root.begins if root else "The first member was lost"), mark(later_ns, rule.begins)]
     elif rule.begins:
         when = f"{'after' if _begins_with_last_report(incident, rule, state) else 'around'} this time"
         marks.append(mark(since_ns, rule.begins)._replace(more=when * rule.begins.startswith("{nodes}")))

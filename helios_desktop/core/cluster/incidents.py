@@ -371,7 +371,8 @@ def _with_cause(incident: Incident, findings: Sequence[Finding], facts: Facts) -
     best = replace(best, nodes=tuple(sorted(nodes)), is_probable=best.is_probable and not is_certain)
     best = rule.describe(replace(best, detail=incident.detail, value=incident.value) if is_milder else best)
     if root := root_cause(best.cause, incident.clues):
-        active, resolved = (f"{phrase} after {root.label.lower()}" for phrase in best.phrases)
+        # The incident began with its root cause, so it lasted longer than its present cause.
+        active, resolved = (f"{one.replace('{duration}', '')} after {root.label.lower()}" for one in best.phrases)
         best = replace(best, phrases=(active, resolved))
     is_calmed = rule.is_planned and incident.severity is not Severity.CRITICAL
     return replace(

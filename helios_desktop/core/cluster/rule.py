@@ -60,7 +60,7 @@ class Graph:
 
     key: str
     title: str
-    unit: Literal["ms", "/s", "%", "MB", "MB/s", ""]
+    unit: Literal["ms", "/s", "%", "B", "B/s", ""]
     explanation: str
     value: Callable[[MemberReport], float | None]
     high: float = math.inf

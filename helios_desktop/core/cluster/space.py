@@ -139,7 +139,7 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
         return True
     if last.compact_revision == first.compact_revision:
         return False
-    # If writes become more, the history grows for as long as it is kept.
+    # After the rate of writes has risen, the history grows for as long as it is kept.
     earlier = [one for one in report.trend if one.at_ns <= first.at_ns]
     return steady_rise(earlier, lambda one: one.used_bytes, span_ns) is None
 

@@ -20,7 +20,7 @@ from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import SeriesKey, SeriesStore, longest_gap_s
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
-from helios_desktop.core.model.formatting import Clock, amount_text, duration_text, latency_text
+from helios_desktop.core.model.formatting import Clock, amount_text, bytes_text, duration_text, latency_text
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.timestamps import NS
@@ -184,6 +184,8 @@ class GraphKind(NamedTuple):
 
     def text(self, value: float) -> str:
         """Return a value with its unit."""
+        if self.unit in ("B", "B/s"):
+            return bytes_text(value, self.unit)
         return latency_text(value) if self.unit == "ms" else amount_text(value, self.unit)
 
 

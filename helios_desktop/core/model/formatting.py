@@ -88,6 +88,11 @@ def size_text(size_bytes: int, of_bytes: int | None = None) -> str:
     return f"{amount_text(size_bytes / 1000**power)} of {amount_text(of_bytes / 1000**power, _SIZE_UNITS[power])}"
 
 
+def bytes_text(amount: float | None, unit: str = "B") -> str:
+    """Return a value of a graph whose unit is `B` or `B/s`: `118 MB`, `350 kB/s`."""
+    return UNKNOWN if amount is None else _scaled_text(amount, _SIZE_UNITS) + unit.removeprefix("B")
+
+
 def rate_text(rate_hz: float | None) -> str:
     """Return a rate like `12.5 /s`."""
     return amount_text(rate_hz, "/s")

@@ -20,6 +20,7 @@ _IRREGULAR: Final = {
     "has": "had",
     "have": "had",
     "is": "was",
+    "keep": "kept",
     "keeps": "kept",
     "lead": "led",
     "leads": "led",

@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import (
     age_text,
     amount_text,
+    bytes_text,
     latency_text,
     rate_text,
     share_text,
@@ -77,9 +78,9 @@ LATENCIES: Final = Quantity("ms", latency_text, latency_text)
 RATES: Final = Quantity("/s", rate_text, rate_text)
 COUNTS: Final = Quantity("", amount_text, short_count_text)
 SHARES: Final = Quantity("%", share_text, share_text)
-_SIZES: Final = (
-    Quantity(unit, partial(amount_text, unit=unit), partial(amount_text, unit=unit)) for unit in ("MB", "MB/s")
-)
+_SIZES: Final = [
+    Quantity(unit, partial(bytes_text, unit=unit), partial(bytes_text, unit=unit)) for unit in ("B", "B/s")
+]
 _BY_UNIT: Final = {one.unit: one for one in (LATENCIES, RATES, COUNTS, SHARES, *_SIZES)}
 
 

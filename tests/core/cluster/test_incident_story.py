@@ -249,3 +249,12 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
     _truth, (stop, _disk), state = lab_incidents("killed-follower-and-slow-disk")
     first = next(one for one in state.role_spans[stop.node] if one.since_ns > stop.since_ns)
     assert first.reachability is Reachability.UNREACHABLE
+
+
+def test_member_that_is_killed_after_large_reads_has_one_story_with_both() -> None:
+    _truth, (incident,), state = lab_incidents("killed-after-large-reads")
+    story = incident_story(incident, state, UTC)
+    assert (story.title, story.duration) == (f"{incident.node} was stopped after large reads", "")
+    assert [one.what for one in story.marks[:2]] == ["The large reads began", f"{incident.node} stopped responding"]
+    assert "memory" in story.graphs
+    assert any("in pages" in step.what for step in story.steps)

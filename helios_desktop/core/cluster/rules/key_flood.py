@@ -1,6 +1,6 @@
 """The database is nearly full or will be full soon, as for `filling_up`, and it grows by new keys.
 
-At least a third of the writes create a key, or the keys get more while the history is compacted.
+At least a third of the writes create a key, or their number rises while the history is compacted.
 """
 
 from functools import partial

@@ -98,11 +98,6 @@ def _find(facts: Facts) -> Iterator[Finding]:
         )
 
 
-def _sent(report: MemberReport) -> float | None:
-    sent = per_second(report, lambda one: one.client_bytes)
-    return None if sent is None else sent / MB
-
-
 _FIND_CLIENT: Final = Step(
     "Find the client in the log of {node}.",
     "Slow reads are logged with their keys and their size, the slowest also with the address of the client.",
@@ -136,14 +131,18 @@ RULE = Rule(
     review=(_FIND_CLIENT, _PAGE),
     graphs=(
         Graph(
-            "client_bytes", "Sent to clients", "MB/s", "What each member sends for reads, watches and backups.", _sent
+            "client_bytes",
+            "To clients",
+            "B/s",
+            "What each member sends for reads, watches and backups.",
+            lambda report: per_second(report, lambda one: one.client_bytes),
         ),
         Graph(
             "memory",
             "Memory",
-            "MB",
+            "B",
             "The resident memory of each member, which includes the parts of the database that it has read.",
-            lambda report: (report.measurements[-1].memory_bytes or 0) / MB or None,
+            lambda report: report.measurements[-1].memory_bytes,
         ),
     ),
     leads_to=("stopped", "crash_loop"),

@@ -1,4 +1,4 @@
-"""A member has at least 10 000 watchers, and they keep getting more, or 20 000 new ones have swollen its memory.
+"""A member has at least 10 000 watchers, and their number keeps rising, or 20 000 new ones have swollen its memory.
 
 Watchers that only move to it from another member do not count.
 """

@@ -50,7 +50,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         has_short_steps = any(one.compaction_ms < _LONG_STEP_MS * one.compaction_steps for one in during[-2:])
         long_ms = sum(one.compaction_ms for one in during if one.compaction_ms >= _LONG_STEP_MS * one.compaction_steps)
         if long_ms >= _MIN_BLOCKED_MS and not has_short_steps:
-            text = f"A compaction has blocked the writes of {node} for {latency_text(blocked_ms)} in all,"
+            text = f"A compaction blocks the writes of {node} for {latency_text(blocked_ms)} in all,"
             text += f" in steps of up to {latency_text(longest_ms)}."
         elif len(during) > 1 and not any(one.compaction_steps for one in during[-2:]) and _waits(facts, node, report):
             text = f"A compaction runs on {node}, and {count_text(during[-1].pending, 'write')} wait."
@@ -119,4 +119,5 @@ RULE = Rule(
     ),
     can_see=is_measured,
     disturbs=True,
+    lingers_ns=2 * NS,
 )
