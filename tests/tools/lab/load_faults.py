@@ -164,7 +164,13 @@ async def leaked_watchers(lab: Lab) -> None:
     for second in range(36):
         cancels.append(await _open_watchers(lab, member, [f"leak/{second}/{number}" for number in range(500)]))
         await sleep(1)
-    await asyncio.gather(*(cancel() for cancel in cancels))
+
+    async def cancel_all() -> None:
+        for cancel in cancels:
+            await cancel()
+            await sleep(0.2)
+
+    lab.background(cancel_all())
     await lab.repaired("the client cancels them")
 
 

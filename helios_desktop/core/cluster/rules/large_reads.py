@@ -43,7 +43,8 @@ def _large_reads(measurements: Sequence[Measurement]) -> tuple[list[Measurement]
 
     heavy = [one for one in measurements if read_bytes(one) * NS > _HEAVY_PER_S * (one.at_ns - (one.since_ns or 0))]
     read = min(sum(map(read_bytes, heavy)), sum(map(read_bytes, measurements)))
-    reads = sum(one.reads for one, after in pairwise((*measurements, None)) if one in heavy or after in heavy)
+    earlier = [before for before, one in pairwise(measurements) if one in heavy and before not in heavy]
+    reads = sum(one.reads for one in (*earlier, *heavy))
     return (heavy, read, reads) if reads and read >= max(_MIN_BYTES, _LARGE_BYTES * reads) else ([], 0, 0)
 
 
