@@ -36,7 +36,8 @@ def test_list_of_calls_is_read_only() -> None:
         "/etcdserverpb.Maintenance/HashKV",
         "/etcdserverpb.Auth/Authenticate",
     }
-    assert files_with(r"etcdserverpb\.|v3(lock|election)pb") == {f"{ETCD}/calls.py"}
+    # The label of a metric names a service without calling it.
+    assert files_with(r"(?<!grpc_service=.)etcdserverpb\.|v3(lock|election)pb") == {f"{ETCD}/calls.py"}
 
 
 def test_only_one_function_makes_grpc_calls() -> None:

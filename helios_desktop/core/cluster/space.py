@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.core.cluster.rule import ON_HOST, Step
-from helios_desktop.core.cluster.trend import Rise, steady_rise
+from helios_desktop.core.cluster.trend import SteadyRise, steady_rise
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
 from helios_desktop.core.model.incident import Clue
@@ -64,7 +64,7 @@ REMEDIES: Final = {
         COUNT_KEYS,
         _BACK_UP,
         Step(
-            "Delete the keys that nobody needs, if possible through their application.",
+            "Delete the keys that are not needed, if possible through their application.",
             "If all are needed, raise --quota-backend-bytes on all members instead.",
             "{etcdctl} del --prefix PREFIX",
         ),
@@ -74,11 +74,11 @@ REMEDIES: Final = {
     HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),
     GAPS: (_BACK_UP, _DEFRAGMENT),
 }
-"""By the kind of `Content`."""
+"""By the kind of `SpaceUse`."""
 CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdctl} endpoint status --cluster -w table")
 
 
-class Content(NamedTuple):
+class SpaceUse(NamedTuple):
     """What takes most of the space.
 
     kind:  `KEYS` that exist, their `HISTORY`, or the `GAPS` that a compaction leaves in the file
@@ -92,7 +92,7 @@ class Content(NamedTuple):
 
 
 class _Forecast(NamedTuple):
-    rise: Rise
+    rise: SteadyRise
     left_ns: int
 
 
@@ -158,13 +158,13 @@ def forecast_text(report: MemberReport) -> str:
     return "" if found is None or found.left_ns >= _MAX_FORECAST_NS else _left_text(found.left_ns)
 
 
-def _rise_content(report: MemberReport, rise: Rise) -> Content | None:
+def _rise_content(report: MemberReport, rise: SteadyRise) -> SpaceUse | None:
     """Return what was added after the first third of a rise, in which a client may have created its keys."""
     since_ns = (2 * rise.first.at_ns + rise.last.at_ns) // 3
     return _growth_content(next(one for one in report.trend if one.at_ns >= since_ns), rise.last)
 
 
-def _growth_content(first: Usage, last: Usage) -> Content | None:
+def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
     """Return what was added between two samples. Only counts are known, and a few values can be very large."""
     if first.keys is None or last.keys is None or first.revision is None or last.revision is None:
         return None
@@ -178,15 +178,17 @@ def _growth_content(first: Usage, last: Usage) -> Content | None:
         text = f"{within}, the number of keys rose from {count_text(first.keys)} to {count_text(last.keys)}."
         growth = (last.used_bytes or 0) / (first.used_bytes or 1) - 1
         is_in_step = keys >= first.keys * growth / 2
-        return Content(KEYS, text, "key_flood", is_probable=keys < writes / 2 and not (is_history_short and is_in_step))
+        return SpaceUse(
+            KEYS, text, "key_flood", is_probable=keys < writes / 2 and not (is_history_short and is_in_step)
+        )
     if keys <= writes / 50 and not was_compacted:
         when = "in that time" if last.compact_revision else "then or before"
         text = f"{within}, {count_text(writes, 'write')} added old versions, but hardly any keys."
-        return Content(HISTORY, f"{text} There was no compaction {when}.", "no_compaction")
+        return SpaceUse(HISTORY, f"{text} There was no compaction {when}.", "no_compaction")
     return None
 
 
-def _present_content(last: Usage) -> Content | None:
+def _present_content(last: Usage) -> SpaceUse | None:
     if last.keys is None or last.revision is None or last.compact_revision is None:
         return None
     writes = last.revision - last.compact_revision
@@ -194,25 +196,25 @@ def _present_content(last: Usage) -> Content | None:
     counts = f"it has {count_text(last.keys, 'key')}, and the history of {count_text(writes, 'write')} {since}."
     if writes >= 10 * last.keys:
         cause = "" if last.compact_revision else "no_compaction"
-        return Content(HISTORY, f"Old versions probably fill the database: {counts}", cause, is_probable=True)
+        return SpaceUse(HISTORY, f"Old versions probably fill the database: {counts}", cause, is_probable=True)
     if last.keys >= (4 if last.compact_revision else 0.8) * writes:
-        return Content(KEYS, f"Keys that still exist probably fill the database: {counts}", is_probable=True)
+        return SpaceUse(KEYS, f"Keys that still exist probably fill the database: {counts}", is_probable=True)
     return None
 
 
-def find_content(report: MemberReport) -> Content | None:
+def find_content(report: MemberReport) -> SpaceUse | None:
     """Return what fills a database that is nearly full; None if that is unknown."""
     if not report.trend:
         return None
     last = report.trend[-1]
     used, size = last.used_bytes or 0, last.size_bytes or 0
     if 0 < used <= size / 2:
-        return Content(GAPS, f"Most of the file is free space: only {size_text(used, size)} are in use.")
+        return SpaceUse(GAPS, f"Most of the file is free space: only {size_text(used, size)} are in use.")
     first = next((one for one in reversed(report.trend) if 0 < (one.used_bytes or 0) <= used / 2), None)
     return _present_content(last) if first is None else _growth_content(first, last)
 
 
-def content_clues(rule: str, content: Content | None, report: MemberReport) -> tuple[Clue, ...]:
+def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> tuple[Clue, ...]:
     """Return the clue that selects the advice of a rule."""
     return () if content is None else (Clue(kind=f"{rule}:{content.kind}", text=content.text, message=report.measured),)
 

@@ -9,7 +9,7 @@ from helios_desktop.core.model.report import Usage
 _PARTS: Final = 3
 
 
-class Rise(NamedTuple):
+class SteadyRise(NamedTuple):
     """A steady rise from one sample to another. `per_ns` is its lowest rate."""
 
     first: Usage
@@ -17,7 +17,7 @@ class Rise(NamedTuple):
     per_ns: float
 
 
-def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> Rise | None:
+def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> SteadyRise | None:
     """Return the rise in the last `span_ns`, if both the lowest and the highest value rose from each third to the next.
 
     Returns None if it did not, or if not all of that time is known.
@@ -36,4 +36,4 @@ def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], sp
         for extreme in (min, max)
         for (before, before_ns), (after, after_ns) in pairwise(map(extreme, parts))
     )
-    return Rise(known[0][1], known[-1][1], per_ns) if per_ns > 0 else None
+    return SteadyRise(known[0][1], known[-1][1], per_ns) if per_ns > 0 else None

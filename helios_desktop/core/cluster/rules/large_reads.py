@@ -35,11 +35,12 @@ def _large_reads(measurements: Sequence[Measurement]) -> tuple[list[Measurement]
     """
     if sum(one.client_bytes for one in measurements) < _MIN_BYTES:
         return [], 0, 0
-    # An event can also have the previous value of its key.
-    event_bytes = 2 * max((one.put_bytes // one.puts for one in measurements if one.puts), default=MB) + 100
+    sizes = (one.put_bytes // one.puts for one in measurements if one.puts and one.put_bytes)
+    event_bytes = 2 * max(sizes, default=MB) + 100  # an event can also have the previous value of its key
 
     def read_bytes(one: Measurement) -> int:
-        return one.client_bytes - one.watch_events * event_bytes - one.backup_parts * _BACKUP_PART_BYTES
+        events = one.watch_events or one.watch_responses
+        return one.client_bytes - events * event_bytes - one.backup_parts * _BACKUP_PART_BYTES
 
     heavy = [one for one in measurements if read_bytes(one) * NS > _HEAVY_PER_S * (one.at_ns - (one.since_ns or 0))]
     read = min(sum(map(read_bytes, heavy)), sum(map(read_bytes, measurements)))

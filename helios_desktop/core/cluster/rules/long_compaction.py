@@ -1,6 +1,6 @@
 """A compaction blocks the writes of a member: for 2 s in all, in steps of at least 0.25 s, or in one that lasts.
 
-A compaction that takes long, but lets writes pass between short steps, harms nobody and is not reported.
+A compaction that takes long, but lets writes pass between short steps, does no harm and is not reported.
 """
 
 from collections.abc import Iterator, Sequence
