@@ -24,7 +24,7 @@ from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, log_time_text, size_text
 from helios_desktop.core.model.timestamps import timestamp_or_none
 from helios_desktop.core.system.files import size_of
-from helios_desktop.core.system.terminal import escaped, printable
+from helios_desktop.core.system.terminal import printable
 from helios_desktop.core.system.threads import Progress
 
 _MAX_LINES: Final = 20
@@ -170,7 +170,6 @@ def _info_lines(found: RecordingInfo) -> Iterator[str]:
     by_count = sorted(found.by_type.items(), key=lambda counted: (-counted[1], counted[0]))
     types = [f"  {count:>9}  {printable(name)}" for name, count in by_count]
     yield from _section("event types", types, max_lines=len(types))
-    yield from _section("remarks", [f"  {escaped(remark)}" for remark in manifest.remarks])
     yield from _section("sessions", [_session_text(session) for session in found.sessions])
     yield from _section("not recorded", [_span_text(span) for span in manifest.gaps])
     yield from _section("gaps", [_gap_text(gap) for gap in found.gaps])

@@ -12,10 +12,11 @@ from helios_desktop.cli.terminal.graphs import FIXED_ROWS, MemberGraph, graph_ro
 from helios_desktop.cli.terminal.incidents import event_row, incident_row, why_rows
 from helios_desktop.cli.terminal.members import member_rows
 from helios_desktop.cli.terminal.moment import Moment
-from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import age_text, date_text, time_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
 RANGES: Final = ((600, "10 minutes"), (3600, "hour"), (60, "minute"), (300, "5 minutes"))
@@ -107,7 +108,13 @@ def page(moment: Moment, choices: Choices, notices: Sequence[str], width: int, h
     if moment.members:
         room = height - len(top) - _MIN_GRAPH_HEIGHT - _MIN_LIST_HEIGHT - 4
         members = member_rows(moment, inner, max(3, room))
-        top += box("Members", moment.names.label, members, width, len(members) + 2)
+        top += box(
+            "Members" if moment.first_ns is None else "Members at the end",
+            moment.names.label,
+            members,
+            width,
+            len(members) + 2,
+        )
     room = max(3, height - len(top) - 1)
     keys = [("Esc", "Back")]
     if choices.mode == "overview":
@@ -132,8 +139,9 @@ def page(moment: Moment, choices: Choices, notices: Sequence[str], width: int, h
 
 
 def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> list[Content]:
-    health = moment.health
+    health = moment.health if moment.first_ns is None else _whole_recording(moment)
     symbol, colour, quiet, band = _BANDS[health.level]
+    symbol = symbol if moment.first_ns is None else "●"
     is_trouble = health.level in (Health.DEGRADED, Health.CRITICAL) and health.since_ns is not None
     age = f"  {age_text(moment.now_ns - (health.since_ns or 0))}" if is_trouble else ""
     title = line((f"{symbol} {moment.names.shorten(health.headline)}", f"{STRONG} {colour}"), (age, quiet))
@@ -144,13 +152,19 @@ def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> 
     cluster = line(label, left((moment.name, STRONG), min(cells.widest([moment.name]), room)))
     status = ("Paused", "bold reverse") if is_paused else ("● Live" if moment.is_live else "No data", quiet)
     if moment.first_ns is not None:
-        status = f"At the end, {date_text(moment.now_ns, None)}", quiet
+        status = f"Until {date_text(moment.now_ns, None)}", quiet
     clock = line(status, (f"  {time_text(moment.now_ns, None, with_zone=is_tall)}", quiet))
     detail = line(moment.names.shorten(health.detail))
     first = wrapped(detail, inner - clock.cell_length - 4)[0]
     rest = _at_most(2, line(detail.plain[len(first) :].lstrip()), inner, "  ")
     rows = [line()] * is_tall + [spread(title, cluster, inner), spread(line("  ", first), clock, inner), *rest]
     return [left(line("  ", row), width).stylize_before(band) for row in rows]
+
+
+def _whole_recording(moment: Moment) -> ClusterHealth:
+    """Return the headline of a recording. The health at its end says nothing about the time before."""
+    headline = plural(len(moment.incidents), "incident") if moment.incidents else "No incidents"
+    return ClusterHealth(headline=headline, detail=f"At the end: {moment.health.headline}.")
 
 
 def _at_most(count: int, text: Content, width: int, indent: str) -> list[Content]:

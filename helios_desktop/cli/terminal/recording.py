@@ -36,7 +36,9 @@ async def show_recording_view(path: Path) -> int:
             raise CommandError(ExitCode.FAILURE, str(unreadable(path, error))) from None
         moments = Moments(replay, [row.incident for row in rows], events)
         notices = list(filter(None, [sentence, " ".join(replay.remarks[1:])]))
-        view = TerminalView(moments, Choices(), notices, is_ascii=is_ascii_terminal(sys.stderr))
+        worst = max(rows, key=lambda row: (row.severity, row.at_ns), default=None)
+        choices = Choices(selected=None if worst is None else worst.incident.key)
+        view = TerminalView(moments, choices, notices, is_ascii=is_ascii_terminal(sys.stderr))
         with lent_to_textual(sys.stderr):
             reason = await view.run_async(mouse=False)
     if view.error is not None:

@@ -29,6 +29,8 @@ from helios_desktop.core.model.timestamps import NS
 
 _DESCRIBED: Final = ("term", "commit_rate")
 """These graphs have no worst value. The sentences about the leader and the writes cover them."""
+_MAX_WAIT_NS: Final = 7 * NS
+"""A line of a log stays valid for much longer than any first report takes."""
 _UNMEASURED: Final = "Disks, database and load were not measured."
 _CLIENTS: Final = "The clients, and the network between them and the cluster, were not observed."
 
@@ -117,7 +119,7 @@ def _observed_ns(summary: RangeSummary) -> int:
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
     """Return the rest of the observed time; 0 if the wait for the first reports explains it."""
-    wait_ns = max((one.valid_ns for one in summary.end.observers.values()), default=0)
+    wait_ns = min(_MAX_WAIT_NS, max((one.valid_ns for one in summary.end.observers.values()), default=0))
     unknown_ns = _observed_ns(summary) - known_ns
     return unknown_ns if unknown_ns > wait_ns * len(summary.sessions) or not known_ns else 0
 
@@ -141,7 +143,9 @@ def _members_text(summary: RangeSummary) -> str:
     never = [node for node in nodes if not known_ns[node] and node not in steady]
     partly = [node for node in nodes if node not in steady and node not in never]
     reporting = {one.node for session in summary.sessions for one in session.end.observers.values()}
-    sentences = [f"{members_text(steady)} took part throughout."] if steady else []
+    # A quiet log does not prove that its member took part.
+    verdict = "The logs show no loss of {}." if summary.end.has_hindsight else "{} took part throughout."
+    sentences = [verdict.format(members_text(steady))] if steady else []
     if partly:
         longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))
         sentences.append(f"Whether {members_text(partly)} took part is unknown for up to {longest}.")
@@ -168,6 +172,8 @@ def _leader_text(summary: RangeSummary) -> str:
     unknown_ns = _unknown_ns(summary, sum(length for _span, length in spans))
     if len(leaders) > 1:
         text = f"The leaders were {members_text(leaders)}."
+    elif (spans[0][0].elected_ns or 0) >= summary.sessions[0].since_ns:
+        text = f"The leader was {leaders[0]}, from its election on."
     else:
         # Only the term proves that there was no election between two reports.
         is_proved = not unknown_ns and spans[0][0].term is not None
@@ -176,6 +182,8 @@ def _leader_text(summary: RangeSummary) -> str:
 
 
 def _writes_text(summary: RangeSummary) -> str:
+    if summary.end.has_hindsight:
+        return "Logs do not show whether writes worked."
     rises = (rise for session in summary.sessions for rise in session.end.writes.rises)
     last_ns = max((rise.at_ns for rise in rises if rise.at_ns > summary.sessions[0].since_ns), default=None)
     if last_ns is None:

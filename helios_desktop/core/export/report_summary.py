@@ -130,7 +130,8 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
     if not summary.incidents:
         if not summary.has_leaders:
             return "Unknown", f"No {summary.end.server} reported a leader in this range."
-        return "No incidents", as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
+        title = "No incidents in the logs" if summary.end.has_hindsight else "No incidents"
+        return title, as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
     main = max(reversed(summary.incidents), key=importance)
     incident, more = main.incident, len(summary.incidents) - 1
     reason = [f"There were {len(summary.incidents)} incidents." if more else incident.sentence]

@@ -1,10 +1,13 @@
 """What the report of a period without incidents says was checked."""
 
+from datetime import UTC, datetime
 from pathlib import Path
 
 from helios_desktop.core.cluster.rules import GRAPHS
+from helios_desktop.core.recordings.given_files import as_recording
 from tests.core.cluster.scene import NS, START_S, Scene, three_live
 from tests.core.export.reported import Element, record, report, section
+from tests.core.sources.etcd.logs.real_logs import real_lines
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
@@ -46,3 +49,14 @@ def test_time_without_any_status_is_a_gap(tmp_path: Path) -> None:
         scene.wait(1)
     page = report(record(tmp_path / "gap.helios", beat(scene, 20, writes=True).observations))
     assert "Nothing is known about another 41 s, in 1 gap." in findings(page)["Period"]
+
+
+def test_logs_without_incidents_say_what_they_cannot_show(tmp_path: Path) -> None:
+    name, lines = min(real_lines("stops").items())
+    (tmp_path / name).write_bytes(b"".join(line for line in lines if b'"ts":"2026-12-25T18:32:' in line[:60]))
+    path = as_recording([tmp_path / name], tmp_path, lambda _done: None, lambda: False)
+    page = report(path, until_ns=int(datetime(2026, 12, 25, 18, 32, 22, tzinfo=UTC).timestamp()) * NS)
+    assert page.one("h1").text == "No incidents in the logs"
+    assert findings(page)["Writes"] == "Logs do not show whether writes worked."
+    assert "without an election" not in findings(page)["Leader"]
+    assert "There is no log of cp2 and cp3." in section(page, "About the logs").text

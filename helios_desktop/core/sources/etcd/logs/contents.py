@@ -32,7 +32,12 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
         )
     history, *others = histories
     names = members_text([member.name for member in history.members if member.covered])
-    remarks = (*_file_remarks(files), *history.remarks, *map(_other_cluster, others[:_MAX_FILE_REMARKS]))
+    remarks = (
+        *_file_remarks(files),
+        *_missing_members(history),
+        *history.remarks,
+        *map(_other_cluster, others[:_MAX_FILE_REMARKS]),
+    )
     folder = _common_folder(paths)
     remarks = tuple(remark.replace(folder, "") for remark in remarks)
     return FileContents(f"Logs of {names}", observations_of(_without_folder(history, folder)), remarks)
@@ -73,6 +78,11 @@ def _file_remarks(files: Sequence[LogFile]) -> Iterator[str]:
     yield from remarks[:_MAX_FILE_REMARKS]
     if more := len(remarks[_MAX_FILE_REMARKS:]):
         yield f"Not listed: {plural(more, 'more file')} with a remark."
+
+
+def _missing_members(history: LogHistory) -> Iterator[str]:
+    if names := [member.name for member in history.members if not member.covered]:
+        yield f"There is no log of {members_text(names)}. With the logs of all members, more causes can be named."
 
 
 def _other_cluster(history: LogHistory) -> str:
