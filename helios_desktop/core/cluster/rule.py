@@ -192,7 +192,7 @@ class Rule:
         first = Clue(
             kind=self.name, node=node, text=proved.text, message=next(iter(proved.evidence), None), value=value
         )
-        text = "Another line shows it, too."
+        text = "A related line:"
         clues = [
             first,
             *(replace(first, kind=f"{self.name}:2", node="", text=text, message=one) for one in proved.evidence[1:2]),

@@ -35,7 +35,7 @@ from helios_desktop.qt.graphs.definitions import (
     standard_graphs,
 )
 from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, VisibleData
-from helios_desktop.qt.graphs.graph_painter import NAME_GAP_PX, GraphPainter, Look, Marker, spread
+from helios_desktop.qt.graphs.graph_painter import NAME_GAP_PX, GraphPainter, Look, Marker, paint_outages, spread
 from helios_desktop.qt.graphs.history import History, IncidentMark, Period, outage_bands, start_of
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
@@ -501,6 +501,9 @@ class GraphCanvas(QWidget):
         # The pointer repaints only a part.
         is_needed = event.region().intersects
         if is_needed(QRect(0, 0, self.width(), self.lanes_px + _LANES_GAP_PX)) or self.focus is not None:
+            if not self.view.has_graphs:
+                area = QRectF(self.gutter, self.marks_px, self._plot_px, self.axis_area.top() - self.marks_px)
+                paint_outages(painter, self._look, self.scale, area)
             self._paint_marks(painter)
             self._paint_lanes(painter)
         for graph in self.drawn:
@@ -558,7 +561,8 @@ class GraphCanvas(QWidget):
             now_x = self.scale.clip(self.view.now_ns)
             later = QColor(theme.background)
             later.setAlphaF(0.7)
-            painter.fillRect(QRectF(self.gutter + now_x, 0, self.scale.width_px - now_x, self.lanes_px), later)
+            height = self.lanes_px + _LANES_GAP_PX
+            painter.fillRect(QRectF(self.gutter + now_x, 0, self.scale.width_px - now_x, height), later)
 
     @property
     def lane_rows(self) -> Sequence[Lane | None]:

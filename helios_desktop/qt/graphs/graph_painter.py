@@ -27,6 +27,7 @@ from helios_desktop.qt.graphs.painting import (
     text_width,
 )
 from helios_desktop.qt.graphs.samples import FRESH_S, Polyline, Span, crosses, only, split_at, times_without_data
+from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme
 
@@ -379,3 +380,20 @@ def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> l
             first, count = max(top, (above * more + (first - more * step) * count) / (more + count)), more + count
         groups.append((min(first, bottom - (count - 1) * step), count))
     return [first + number * step for first, count in groups for number in range(count)]
+
+
+def paint_outages(painter: QPainter, look: Look, scale: TimeScale, area: QRectF) -> None:
+    """Shade the outages in an area that has no graph, each with its words at the bottom if there is room."""
+    free_x, px = area.left(), look.measures.axis
+    for outage in look.outages:
+        if outage.until_ns > scale.since_ns and outage.since_ns < scale.until_ns:
+            left, right = (area.left() + scale.clip(at_ns) for at_ns in (outage.since_ns, outage.until_ns))
+            painter.fillRect(
+                QRectF(left, area.top(), max(_MIN_BAND_PX, right - left), area.height()), look.theme.no_leader
+            )
+            width = text_width(outage.text, px)
+            x = left - width - 6 if left - width - 6 >= free_x else right + 6
+            if free_x <= x <= area.right() - width:
+                draw_text(painter, x, area.bottom() - px / 2 - 1, outage.text, look.theme.critical_text, px)
+                right = max(right, x + width)
+            free_x = max(free_x, right + 6)

@@ -204,6 +204,7 @@ class Header(QWidget):
             text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
             self.pause.show_parts("Pause", "pause")
+        self.live.setVisible(bool(self.live.text()))
         show_tip(self.live, self.live.text() if self._is_past else recording_text(source))
         if not self._is_past:
             band = self._band

@@ -180,7 +180,11 @@ class IncidentController:
         self._panels.side.refresh()
 
     def _focus_of(self, story: IncidentStory) -> IncidentFocus:
-        range_ns = story.range_ns if self._is_past else None
+        range_ns, replay = story.range_ns if self._is_past else None, self._replays.replay
+        if range_ns is not None and replay is not None and story.incident.is_logged:
+            # Nothing can follow the end of the logs, so the room is used for the time before.
+            excess_ns = max(0, range_ns[1] - max(replay.last_ns, story.span_ns[1]) - NS)
+            range_ns = range_ns[0] - excess_ns, range_ns[1] - excess_ns
         return IncidentFocus(story.incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
 
     def _behind_headline(self) -> Incident | None:
