@@ -22,7 +22,7 @@ _SSH_COMMAND: Final = re.compile(r"\A\s*ssh +")
 
 
 @dataclass(frozen=True)
-class Choice:
+class DialogChoice:
     """A button at the top of the dialog."""
 
     title: str
@@ -30,7 +30,7 @@ class Choice:
 
 
 @dataclass(frozen=True)
-class ConnectChoice(Choice):
+class ConnectChoice(DialogChoice):
     """One kind of cluster, and the way to it.
 
     label, example, hint: before, in and below the field for the addresses
@@ -105,7 +105,7 @@ SSH: Final = ConnectChoice(
     qualify=lambda text: text if "://" in text else f"ssh://{text}",
 )
 CHOICES: Final = (GATEWAY, ETCD, SSH)
-LOGS: Final = Choice("Log files", "For a past etcd incident")
+LOGS: Final = DialogChoice("Log files", "For a past etcd incident")
 """It has no addresses, so `LogFiles` replaces the form."""
 
 

@@ -12,7 +12,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.connect.choices import GATEWAY, LOGS, SSH, Choice
+from helios_desktop.qt.connect.choices import GATEWAY, LOGS, SSH, DialogChoice
 from helios_desktop.qt.connect.connect_form import ConnectForm
 from helios_desktop.qt.connect.connection_test import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
@@ -89,7 +89,7 @@ class ConnectDialog(ModalDialog):
         if problem:
             self.logs.show_error(problem)
 
-    def _show_page(self, choice: Choice) -> None:
+    def _show_page(self, choice: DialogChoice) -> None:
         if (choice is LOGS) != self.has_logs:
             self._pages.setCurrentIndex(int(choice is LOGS))
             self.test.clear()

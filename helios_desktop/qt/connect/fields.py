@@ -7,7 +7,7 @@ from PySide6.QtCore import QPointF, QRectF, QSize, Qt, Signal
 from PySide6.QtGui import QFont, QKeyEvent, QPainter, QPaintEvent, QPen, QShowEvent
 from PySide6.QtWidgets import QButtonGroup, QFrame, QHBoxLayout, QPlainTextEdit, QRadioButton, QSizePolicy, QWidget
 
-from helios_desktop.qt.connect.choices import Choice
+from helios_desktop.qt.connect.choices import DialogChoice
 from helios_desktop.qt.style.style_sheet import GAP, RADIUS, SMALL, SPACE
 from helios_desktop.qt.style.theme import theme_of, ui_font
 from helios_desktop.qt.widgets.dialogs import stacked
@@ -29,9 +29,9 @@ class ChoiceBar(QFrame):
     """Radio buttons side by side, each with a title and a line below it."""
 
     chosen = Signal(object)
-    """The user chose this `Choice`."""
+    """The user chose this `DialogChoice`."""
 
-    def __init__(self, choices: Sequence[Choice]) -> None:
+    def __init__(self, choices: Sequence[DialogChoice]) -> None:
         super().__init__()
         self.setProperty("kind", "segments")
         self.setAccessibleName("What to connect to")
@@ -46,7 +46,7 @@ class ChoiceBar(QFrame):
 
 
 class _ChoiceButton(QRadioButton):
-    def __init__(self, choice: Choice) -> None:
+    def __init__(self, choice: DialogChoice) -> None:
         super().__init__(choice.title)
         self.setAccessibleDescription(choice.subtitle)
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)

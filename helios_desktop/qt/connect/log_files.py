@@ -16,7 +16,7 @@ from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, s
 
 _HINT: Final = "Add the logs of all members, or drop them here. They can be rotated, compressed or in an archive."
 _PURPOSE: Final = (
-    "They show elections, stopped members, slow disks and a full database, but not whether writes worked. "
+    "Elections, stopped members, slow disks and a full database, but not whether writes worked. "
     "They are read on this machine, and no value of a key is kept."
 )
 _COMMANDS: Final = (
@@ -102,7 +102,7 @@ class LogFiles(QWidget):
         buttons.addStretch(1)
         buttons.addWidget(self.remove)
         strong = ui_font(weight=QFont.Weight.DemiBold)
-        about = stacked(make_label("What logs can tell", font=strong), make_note(_PURPOSE, kind="dim"))
+        about = stacked(make_label("What logs show", font=strong), make_note(_PURPOSE, kind="dim"))
         about.addSpacing(PAD)
         about.addWidget(make_label("Save the log on each member", font=strong))
         for name, command in _COMMANDS:
