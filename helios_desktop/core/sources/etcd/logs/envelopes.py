@@ -26,9 +26,12 @@ _ENVELOPE: Final = re.compile(
     r"(?:std(?:out|err) ([FP]) ?|(?!fatal error)([\w.-]{1,253}) ([^\s:\[]{1,64})(?:\[\d+\])?: )?)?"
 )
 _K0S: Final = re.compile(r'time="[^"]{0,40}" level=\w+ msg=("(?:[^"\\]++|\\.)*+") component=etcd\b')
+_QUOTED: Final = re.compile(r'"\{\\"level\\":(?:[^"\\]++|\\.)*+"')
+"""One of etcd's lines as a string of JSON, in whichever field a log collector has put it."""
 _SYSLOG_TIME: Final = re.compile(rf"(?:(\S+) +(\d\d?)|\w{{3}} \d{{4}}-(\d\d)-(\d\d)) ({_CLOCK})")
 _MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _DAY_S: Final = 86_400
+_ANY_YEAR: Final = 2001
 
 
 class _Record(msgspec.Struct, gc=False):
@@ -76,10 +79,9 @@ class Unwrapper:
         if flag == "P" or (flag and self.split):
             return self._joined(host, stamp, text, is_whole=flag == "F")
         if text.startswith('time="') and (quoted := _K0S.match(text)):
-            try:
-                text = msgspec.json.decode(quoted[1], type=str)
-            except msgspec.DecodeError:
-                text = JSON_START
+            text = _unquoted(quoted[1])
+        elif text.lstrip().startswith('"'):
+            text = _collected(text)
         return host, program, stamp, text
 
     def _unwrap_record(self, line: str) -> Unwrapped | None:
@@ -90,7 +92,7 @@ class Unwrapper:
         if record.log is not None:
             return self._joined("", record.time, record.log.rstrip("\n"), is_whole=record.log.endswith("\n"))
         if record.message is None:
-            return "", "", "", line
+            return "", "", "", _collected(line)
         # Written as short-unix, so that what is inside is unwrapped as usual.
         stamp = f"{record.time_us[:-6]}.{record.time_us[-6:]}"
         return self.unwrap(f"{stamp} {record.host or '-'} {record.program or '-'}: {record.message}")
@@ -101,6 +103,17 @@ class Unwrapper:
             return host, "", stamp, text
         self.split[host] = text
         return None
+
+
+def _unquoted(string: str) -> str:
+    try:
+        return msgspec.json.decode(string, type=str)
+    except msgspec.DecodeError:
+        return JSON_START
+
+
+def _collected(text: str) -> str:
+    return _unquoted(found[0]) if (found := _QUOTED.search(text)) else text
 
 
 def stamp_s(stamp: str) -> float | None:
@@ -116,18 +129,25 @@ def stamp_s(stamp: str) -> float | None:
 
 def seconds_between(earlier: str, later: str) -> float:
     """Return how far two times of syslog are apart; 0 if that is unknown."""
-    first, second = _in_year_s(earlier), _in_year_s(later)
+    first, second = _in_year_s(earlier, _ANY_YEAR), _in_year_s(later, _ANY_YEAR)
     if first is None or second is None:
         return 0
     return second - first + (365 * _DAY_S if second - first < -300 * _DAY_S else 0)
 
 
-def _in_year_s(stamp: str) -> float | None:
+def latest_s(stamp: str, now_s: float) -> float:
+    """Return the last time before now, in any time zone, that a time of syslog can mean; 0 if there is none."""
+    year = datetime.fromtimestamp(now_s + _DAY_S, UTC).year
+    times = (_in_year_s(stamp, one) for one in (year, year - 1))
+    return next((at_s for at_s in times if at_s is not None and at_s <= now_s + _DAY_S), 0)
+
+
+def _in_year_s(stamp: str, year: int) -> float | None:
     if not (found := _SYSLOG_TIME.match(stamp)):
         return None
     name, day, month, full_day, clock = found.groups()
     month = month or (_MONTHS.index(name) + 1 if name in _MONTHS else 1)
     try:
-        return datetime.fromisoformat(f"2001-{month:0>2}-{day or full_day:0>2}T{clock}").replace(tzinfo=UTC).timestamp()
+        return datetime.fromisoformat(f"{year}-{month:0>2}-{day or full_day:0>2}T{clock}Z").timestamp()
     except ValueError:
         return None

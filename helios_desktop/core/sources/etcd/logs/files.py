@@ -11,6 +11,7 @@ import os
 import stat
 import sys
 import tarfile
+import time
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator, Sequence
@@ -229,7 +230,7 @@ class _Reading:
         elif _is_binary(head):
             self._skip(name, "")
         else:
-            files = parse_log(name, stream.chunks())
+            files = parse_log(name, stream.chunks(), time.time())
             self._add(
                 [replace(file, remark=f"{_CUT} {file.remark}".strip()) for file in files] if stream.is_cut else files
             )

@@ -16,6 +16,7 @@ from helios_desktop.core.sources.etcd.logs.envelopes import (
     JSON_START,
     MAX_LINE,
     Unwrapper,
+    latest_s,
     seconds_between,
     split_lines,
     stamp_s,
@@ -23,7 +24,7 @@ from helios_desktop.core.sources.etcd.logs.envelopes import (
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.messages import Fields, LineKind, kind_of, known_kind
 from helios_desktop.core.sources.etcd.logs.redaction import kept_fields, scrubbed
-from helios_desktop.core.sources.etcd.logs.text_formats import console_fields, old_fields, translated
+from helios_desktop.core.sources.etcd.logs.text_formats import console_fields, cut_fields, old_fields, translated
 from helios_desktop.core.sources.etcd.logs.thinning import joined_ranges, thinned
 
 MAX_LINES: Final = 40_000
@@ -33,16 +34,21 @@ _MAX_WRITERS: Final = 256
 _MAX_FLOODS: Final = 512
 _MAX_FLOOD_LINE: Final = 4096
 _MAX_PREFIX: Final = 200
+_MAX_UNDATED: Final = 1000
 _FIRST_S, _LAST_S = 1_356_998_400, 4_102_444_800  # the years 2013 and 2100
 _ZONE_STEP_S: Final = 900
 _NO_ZONE: Final = "It is in etcd's old text format, which has no time zone, so its times are read as UTC."
-_NO_YEAR: Final = "Some of its lines have no year. Export it with journalctl -o short-iso-precise."
+_NO_YEAR: Final = (
+    "Its lines have no year and no time zone, so they are read as UTC of the last twelve months. "
+    "For exact times, export it with journalctl -o short-iso-precise."
+)
+_PAGED: Final = "A pager has cut off its lines, so causes can be missing. With journalctl, use --no-pager and --all."
 _ALL_DAMAGED: Final = "Its lines are cut off or have another format. With journalctl, use --no-pager and --all."
 _WHOLE_SECONDS: Final = "Its elections have only whole seconds, so they can have been up to a second later."
 
 _decode: Final = msgspec.json.Decoder(dict[str, Any]).decode
 _POD: Final = re.compile(r"(?:^|/)[a-z0-9-]+_([a-z0-9.-]+)_[0-9a-f-]{32,36}/[^/]+/\d+\.log[^/]*$")
-_CALLER: Final = re.compile(r"(?:etcdserver|etcdmain|rafthttp|mvcc|v3rpc|v3compactor|traceutil)/")
+_CALLER: Final = re.compile(r"(?:etcdserver|etcdmain|rafthttp|mvcc|v3rpc|v3compactor|traceutil)/|embed/config")
 _AMBIGUOUS: Final = frozenset(
     {
         "server error",
@@ -68,6 +74,7 @@ class _Writer:
 
     at_s, stamp: the time of its last line, and that of this line's envelope
     windows:     per flood, the seconds that one line stands for, if they are more than one
+    undated:     the number, the envelope's time and the fields of its first lines, while no line has had a year
     """
 
     is_etcd: bool = False
@@ -79,6 +86,7 @@ class _Writer:
     seconds: list[tuple[int, int]] = field(default_factory=list)
     windows: dict[LineKind, int] = field(default_factory=dict)
     remarks: set[str] = field(default_factory=set)
+    undated: list[tuple[int, str, Fields]] = field(default_factory=list)
 
 
 @dataclass(slots=True)
@@ -93,9 +101,12 @@ class _Flood:
     worst: tuple[int, float, Fields]
 
 
-def parse_log(name: str, chunks: Iterable[bytes]) -> list[LogFile]:
-    """Return a `LogFile` for each etcd that has written to a file, or one with a `total` of 0 if there is none."""
-    parser = _Parser(name)
+def parse_log(name: str, chunks: Iterable[bytes], now_s: float = 0) -> list[LogFile]:
+    """Return a `LogFile` for each etcd that has written to a file, or one with a `total` of 0 if there is none.
+
+    now_s: gives the year if no line has one. Without it, such lines are unreadable
+    """
+    parser = _Parser(name, now_s)
     for lines, has_end in split_lines(chunks):
         parser.read(lines, has_end=has_end)
     return parser.finish()
@@ -106,8 +117,9 @@ def _ns(at_s: float) -> int:
 
 
 class _Parser:
-    def __init__(self, name: str) -> None:
+    def __init__(self, name: str, now_s: float) -> None:
         self._name = name
+        self._now_s = now_s
         self._number = 0
         self._kept = 0
         self._unwrapper = Unwrapper()
@@ -128,6 +140,8 @@ class _Parser:
                     self._read_text(host, program, stamp, text, has_end=has_end)
 
     def finish(self) -> list[LogFile]:
+        for writer in self._writers.values():
+            self._add_undated(writer)
         self._end_floods()
         writers = [(host, writer) for (host, _), writer in self._writers.items() if writer.is_etcd]
         if not writers:
@@ -165,7 +179,11 @@ class _Parser:
 
     def _read_json(self, writer: _Writer, stamp: str, text: str) -> None:
         try:
-            fields = _decode(text)
+            if text[-1] == ">":
+                fields = cut_fields(text)
+                writer.remarks.add(_PAGED)
+            else:
+                fields = _decode(text)
             written = fields["ts"]
             at_s = datetime.fromisoformat(written).timestamp() if isinstance(written, str) else written
             self._add(writer, stamp, at_s, fields, len(text))
@@ -267,6 +285,8 @@ class _Parser:
                 if not has_end and fields["level"] != "fatal":
                     raise ValueError  # noqa: TRY301 - a number at its end can be cut, so it is as damaged as the others
                 writer = self._writer(host, program)
+                if writer.undated:
+                    self._add_undated(writer, _old_time_s(writer, fields["ts"], stamp), stamp)
                 self._add(writer, stamp, _old_time_s(writer, fields["ts"], stamp), fields, len(text))
             elif "etcd" in program and (fields := translated(text)):
                 # As a service, etcd 3.4 leaves the time and the level to the journal.
@@ -274,8 +294,9 @@ class _Parser:
                 if at_s := _time_s(writer, stamp):
                     self._add(writer, stamp, at_s, fields | {"level": "info"}, len(text))
                 else:
-                    writer.unreadable += 1
-                    writer.remarks.add(_NO_YEAR)
+                    writer.undated.append((self._number, stamp, fields | {"level": "info"}))
+                    if len(writer.undated) * len(self._writers) >= _MAX_UNDATED or len(text) > _MAX_FLOOD_LINE:
+                        self._add_undated(writer)
             elif text.startswith('{"') and all(f'"{name}":' in text for name in ("level", "ts", "caller", "msg")):
                 self._read_json(self._writer(host, program), stamp, text)  # a collector has sorted its fields
             elif self._number == 1 and text.endswith("}") and '":' in text and not text.startswith("{"):
@@ -284,6 +305,22 @@ class _Parser:
                 self._read_about(host, program, stamp, text)
         except (ValueError, TypeError, OverflowError, RecursionError):
             self._writer(host, program).unreadable += 1
+
+    def _add_undated(self, writer: _Writer, later_s: float = 0, later_stamp: str = "") -> None:
+        """Add the lines that wait for a year: that of a later line of Raft, or else the most recent one."""
+        waiting, writer.undated, present = writer.undated, [], self._number
+        for number, stamp, fields in waiting:
+            self._number = number
+            if later_s:
+                at_s = later_s - seconds_between(stamp, later_stamp)
+            else:
+                at_s = latest_s(stamp, self._now_s)
+                writer.remarks.add(_NO_YEAR)
+            try:
+                self._add(writer, stamp, at_s, fields, 0)
+            except ValueError:
+                writer.unreadable += 1
+        self._number = present
 
     def _read_about(self, host: str, program: str, stamp: str, text: str) -> None:
         """Keep the first line of a crash, and what systemd or the kernel says about the end of etcd's process."""
@@ -294,6 +331,8 @@ class _Parser:
             writer = self._writer_named(host, found[1])
         else:
             return
+        if writer:
+            self._add_undated(writer)  # a start can fail before Raft has written a line
         if writer and writer.is_etcd and _FIRST_S < (at_s := _time_s(writer, stamp)) < _LAST_S:
             self._keep(writer, self._number, at_s, {"level": level, "msg": text})
 

@@ -13,6 +13,9 @@ _OLD: Final = re.compile(
     r"(?:raft(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d) (?:([A-Z])[A-Z]+: )?"
     r"|(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{6}) ([A-Z]) \| ([\w/.]+): )"
 )
+_MAX_OLD_START: Final = 250
+"""Log viewers and test runners put columns of their own before a line."""
+_WHOLE_FIELDS: Final = re.compile(r'\{(?:"[^"]*+":(?:"(?:[^"\\]++|\\.)*"|\[[^\]]*+\]|[\w.]++),)+')
 _PEER_FAILURE: Final = re.compile(r"failed to (?:dial|read|write|heartbeat|post) ([0-9a-f]{1,16}) on ")
 _LEVELS: Final = {"C": "fatal", "F": "fatal", "E": "error", "W": "warn", "D": "debug"}
 
@@ -59,6 +62,10 @@ _OLD_MESSAGES: Final = {
     "request cluster ID mismatch (got <remote-peer-cluster-id> want <local-member-cluster-id>)": (
         "request cluster ID mismatch"
     ),
+    "request sent was ignored (cluster ID mismatch: <>[<remote-peer-id>]=<remote-peer-cluster-id>, "
+    "local=<local-member-cluster-id>)": "request sent was ignored due to cluster ID mismatch",
+    "/health error; no leader <>": "serving /health false; no leader",
+    "/health error due to <alarm>": "serving /health false due to an alarm",
     'rejected connection from "<remote-addr>" (error "<error>", ServerName<>': "rejected connection",
     "failed to send out heartbeat on time (exceeded the <heartbeat-interval> timeout for <exceeded-duration>, "
     "to <to>)": (
@@ -97,16 +104,28 @@ def console_fields(text: str) -> dict[str, Any] | None:
     return msgspec.json.decode(fields.pop("fields") or "{}", type=dict[str, Any]) | fields
 
 
+def cut_fields(text: str) -> dict[str, Any]:
+    """Return the whole fields of a line of JSON that a pager has cut at the edge of the screen. Raises `ValueError`."""
+    found = _WHOLE_FIELDS.match(text)
+    if found is None:
+        raise ValueError
+    fields = msgspec.json.decode(f"{found[0][:-1]}}}", type=dict[str, Any])
+    # A part of any other message can end within an id or a term.
+    if fields.get("level") in {"fatal", "panic"} and text.startswith('"msg":"', found.end()):
+        fields["msg"] = text[found.end() :].removeprefix('"msg":"').removesuffix(">").rstrip('"') + "…"
+    return fields
+
+
 def old_fields(text: str) -> dict[str, Any] | None:
     """Return the fields of a line in the text format of etcd 3.4 and earlier, or None if it is none.
 
     Its `ts` has no time zone. For a line of Raft, it has only whole seconds.
     """
-    if not (found := _OLD.match(text)):
+    if not ((" | " in text or "raft2" in text) and (found := _OLD.search(text, 0, _MAX_OLD_START))):
         return None
     raft_time, raft_level, time, level, package = found.groups("")
     # The texts about authentication contain users and tokens.
-    message = "authentication" if package == "auth" else text[found.end() :]
+    message = "authentication" if package == "auth" else text[found.end() :].rstrip()
     fields = {"level": _LEVELS.get(level or raft_level, "info"), "ts": time or raft_time.replace("/", "-")}
     fields |= {"caller": f"{package or 'raft'}/", "msg": message}
     return fields if raft_time or package == "raft" else fields | (translated(message) or {})

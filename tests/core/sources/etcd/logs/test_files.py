@@ -136,12 +136,11 @@ def test_progress_rises_to_the_total_and_can_cancel(tmp_path: Path) -> None:
         (b"hello\n", "journalctl -u etcd"),
         (b"x" * 2_000_000, "journalctl -u etcd"),
         (LOG[:60] + b">\n", "--no-pager"),
-        (b"Jan 01 00:00:00 cp1 etcd[1]: name = n1\n", "short-iso-precise"),
         (b"LPKSHHRH\0\0", "journalctl --file"),
         (zipped(LOG)[:-30], "zip file that is damaged"),
         (gzip.compress(tar(LOG, "x" * 3_000_000)), "cut off or damaged"),
     ],
-    ids=["empty", "text", "endless line", "pager", "no year", "journal", "zip", "huge header"],
+    ids=["empty", "text", "endless line", "pager", "journal", "zip", "huge header"],
 )
 def test_file_that_is_no_log_has_a_reason(data: bytes, reason: str, tmp_path: Path) -> None:
     with pytest.raises(LogError, match=f"is not an etcd log.*{reason}"):

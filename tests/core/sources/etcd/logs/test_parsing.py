@@ -40,6 +40,8 @@ ENVELOPES = {
     "sorted": ("", [json.dumps(json.loads(LINE), sort_keys=True)]),
     "time zone": ("", [LINE.replace("00:00:01.500000Z", "01:00:01.500+0100")]),
     "console": ("", [f"2026-01-01T00:00:01.500000Z\tinfo\traft\tetcdserver/zap_raft.go:77\t{LEADER}"]),
+    "collector": ("", [json.dumps({"@timestamp": STAMP, "message": LINE})]),
+    "collector, indented": ("", [f'  "message" : {json.dumps(LINE)},']),
     "3.4 in a pod": ("", [f"{STAMP} stderr F raft2026/01/01 03:00:01 INFO: {LEADER}"]),
 }
 
@@ -139,6 +141,36 @@ def test_text_format_of_3_4_has_the_reason_why_a_peer_became_inactive() -> None:
     ).lines
     assert line.msg.startswith("peer became inactive")
     assert line.fields == {"peer-id": "ab", "error": reason}
+
+
+def test_text_format_of_3_4_is_found_behind_the_columns_of_a_log_viewer() -> None:
+    file = parsed(f"node-7\tetcd-0\traft2026/01/01 00:00:00 INFO: {LEADER} ")
+    assert [line.msg for line in file.lines] == [LEADER]
+
+
+def test_journal_of_3_4_gets_its_year_from_a_later_line_of_raft() -> None:
+    file = parsed(
+        "Dec 31 23:59:58 cp1 etcd[1]: name = n1", f"Jan 01 00:00:01 cp1 etcd[1]: raft2026/01/01 00:00:01 INFO: {LEADER}"
+    )
+    assert [(line.number, after_start_s(line.at_ns)) for line in file.lines] == [(1, -2), (2, 1)]
+    assert (file.unreadable, "no year" in file.remark) == (0, False)
+
+
+def test_journal_without_any_year_is_from_the_last_twelve_months() -> None:
+    text = "".join(f"{at} cp1 etcd[1]: peer ab became active\n" for at in ("Dec 31 23:59:58", "Jan 01 00:00:05"))
+    (file,) = parse_log("journal", [text.encode()], now_s=START_S + 30 * 86_400)
+    assert [after_start_s(line.at_ns) for line in file.lines] == [-2, 5]
+    assert "no year" in file.remark
+
+
+def test_pager_leaves_the_whole_fields_and_the_beginning_of_a_fatal_error() -> None:
+    slow = written("slow fdatasync", 0, "warn", {"took": "2.5s", "expected-duration": "1000ms"})
+    file = parsed(f"{slow[:-5]}>", f"{LINE[:-3]}>", f"{written('cannot go on', 2, 'panic')[:-5]}>")
+    assert [(line.msg, line.fields) for line in file.lines] == [
+        ("slow fdatasync", {"took": "2.5s"}),
+        ("cannot go…", {}),
+    ]
+    assert (file.unreadable, "--no-pager" in file.remark) == (1, True)
 
 
 def test_term_that_may_be_cut_off_is_not_read() -> None:
