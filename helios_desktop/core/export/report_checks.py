@@ -139,8 +139,8 @@ def _members_text(summary: RangeSummary) -> str:
             for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
                 if role.reachability is Reachability.REACHABLE:
                     known_ns[node] += _overlap_ns(session, role.since_ns, role.until_ns)
-    steady = [node for node in nodes if not _unknown_ns(summary, known_ns[node])]
-    never = [node for node in nodes if not known_ns[node] and node not in steady]
+    steady = [node for node in nodes if known_ns[node] and not _unknown_ns(summary, known_ns[node])]
+    never = [node for node in nodes if not known_ns[node]]
     partly = [node for node in nodes if node not in steady and node not in never]
     reporting = {one.node for session in summary.sessions for one in session.end.observers.values()}
     # A quiet log does not prove that its member took part.

@@ -20,12 +20,12 @@ _QUIET_NS: Final = 60 * NS
 
 
 class _Alarm(NamedTuple):
-    """raising: the messages that come just before it; error: that of the writes that it refuses."""
+    """raising: the messages that come just before it; errors: those of the writes that it refuses."""
 
     name: str
     cause: str
     raising: tuple[str, ...]
-    error: str
+    errors: tuple[str, ...]
     text: str
     detail: str
 
@@ -35,7 +35,7 @@ _ALARMS: Final = (
         "NOSPACE",
         "no_space",
         ("message exceeded backend quota",),
-        "database space exceeded",
+        ("etcdserver: no space", "database space exceeded"),
         "A database has reached its quota. Writes are refused until the alarm is disarmed.",
         "full database",
     ),
@@ -48,7 +48,7 @@ _ALARMS: Final = (
             "Detected compaction hash",
             "failed compaction hash",
         ),
-        "corrupt cluster",
+        ("corrupt cluster",),
         "etcd has found that the data of its members differs. Writes are refused until the alarm is disarmed.",
         "corruption alarm",
     ),
@@ -100,8 +100,8 @@ def _earliest_ns(members: Sequence[MemberLines], earlier: Sequence[_Episode]) ->
 
 def _episodes(alarm: _Alarm, members: Sequence[MemberLines]) -> list[_Episode]:
     def is_about(line: LogLine) -> bool:
-        fields = line.fields
-        is_named = alarm.name in str(fields.get("alarm", "")) or alarm.error in str(fields.get("error", ""))
+        error = str(line.fields.get("error", ""))
+        is_named = alarm.name in str(line.fields.get("alarm", "")) or any(one in error for one in alarm.errors)
         return is_named or line.msg.startswith(alarm.raising)
 
     repairs = (STARTING, "finished defragmenting directory")

@@ -24,7 +24,7 @@ from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVE
 _NO_RESPONSE: Final = re.compile("timeout|deadline exceeded|no route to host|is unreachable|host is down")
 _CAMPAIGNS: Final = frozenset({Says.PRE_CANDIDATE, Says.CANDIDATE})
 _HUNG_NS: Final = 4 * NS
-_STARTING_CAMPAIGNS: Final = 4
+STARTING_CAMPAIGNS: Final = 4
 """A member that starts can campaign a few times before its connections are up."""
 
 
@@ -152,7 +152,7 @@ def _cut_off(past: ClusterPast, timeline: Timeline, gap: _Gap) -> LoggedFault | 
     campaigns = [entry for entry in entries if entry.says in _CAMPAIGNS]
     left = gap.before.left if gap.before else None
     has_timed_out = left is not None and left.says in {*_CAMPAIGNS, Says.STEPPED_DOWN}
-    if not has_timed_out and sum(entry.line.count for entry in campaigns) < _STARTING_CAMPAIGNS:
+    if not has_timed_out and sum(entry.line.count for entry in campaigns) < STARTING_CAMPAIGNS:
         return None
     since_ns = timers.contact_ended(gap.since_ns)[1] if has_timed_out else gap.since_ns
     if led.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, no member had a leader

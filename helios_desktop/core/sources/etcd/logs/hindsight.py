@@ -16,6 +16,7 @@ from helios_desktop.core.sources.etcd.logs.alarms import find_alarms
 from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
 from helios_desktop.core.sources.etcd.logs.contacts import contact_faults
 from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says, as_id
+from helios_desktop.core.sources.etcd.logs.excerpts import unexplained_faults
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, Span, identify, merge_spans
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
@@ -41,7 +42,8 @@ def _with_strays(history: LogHistory, histories: Sequence[LogHistory]) -> LogHis
     names = {member.name for member in history.members if member.covered}
     faults = (fault for other in histories if other is not history for fault in other.faults)
     strays = [fault for fault in faults if fault.cause == "wrong_cluster_id" and names.issuperset(fault.members)]
-    return replace(history, faults=tuple(sorted((*history.faults, *strays), key=lambda fault: fault.since_ns)))
+    own = (fault for fault in history.faults if not (strays and fault.cause == "cluster_ids_differ"))
+    return replace(history, faults=tuple(sorted((*own, *strays), key=lambda fault: fault.since_ns)))
 
 
 def _history(cluster: ClusterLogs) -> LogHistory:
@@ -64,6 +66,7 @@ def _history(cluster: ClusterLogs) -> LogHistory:
     for fault, outage in find_alarms(members):
         faults.append(fault)
         outages.append(outage)
+    faults += unexplained_faults(past, faults, outages)
     return LogHistory(
         cluster_id=cluster.cluster_id,
         members=tuple(_members(cluster)),

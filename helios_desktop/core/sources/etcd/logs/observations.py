@@ -30,7 +30,7 @@ from helios_desktop.core.sources.etcd.logs.line import LogLine
 
 _MOMENT_NS: Final = NS // 1000
 _SEVERITIES: Final = {
-    **dict.fromkeys(("data_differs", "data_lost", "no_space", "split_brain"), Severity.CRITICAL),
+    **dict.fromkeys(("data_differs", "data_lost", "no_quorum_seen", "no_space", "split_brain"), Severity.CRITICAL),
     **dict.fromkeys(("leader_change", "membership_change"), Severity.NOTICE),
 }
 """By cause; all others are warnings."""

@@ -10,8 +10,10 @@ from itertools import pairwise
 from operator import attrgetter
 from typing import Final
 
+from msgspec.structs import replace
+
 from helios_desktop.core.model.formatting import count_text, duration_text, size_text
-from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.model.sentences import members_text, names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
 from helios_desktop.core.sources.etcd.logs.line import LogLine
@@ -42,6 +44,8 @@ _FILES_PERIOD_NS: Final = 11 * _MINUTE_NS
 """etcd counts its open files every ten minutes."""
 _RESERVED_FILES: Final = 150
 """etcd keeps so many for its data and its peers."""
+_RETRY_NS: Final = 5 * _MINUTE_NS
+"""A client that is rejected tries again within this time, also if Kubernetes restarts it."""
 _UPGRADE_NS: Final = 60 * _MINUTE_NS
 _ELECTED: Final = re.compile(r" (?:became|elected|changed) leader ")
 _EXPIRED: Final = re.compile(r"x509: certificate has expired.* is after ")
@@ -98,9 +102,12 @@ def find_signs(members: Sequence[MemberLines], names: Mapping[str, str]) -> list
         # Each of these can be the effect of those before it.
         for find in (_late_heartbeats, _long_compactions, _slow_writes):
             own += [fault for fault in find(member) if not _overlaps(fault, own)]
-        found += [*own, *_open_files(member)]
+        found += [*own, *_open_files(member), *_rejected_clients(member)]
     rejected = [fault for fault in found if fault.cause == "rejected_certificate"]
-    return found + [fault for fault in _expired_certificates(members, names) if not _overlaps(fault, rejected)]
+    expired = [fault for fault in _expired_certificates(members, names) if not _overlaps(fault, rejected)]
+    if rejected or expired:  # a peer is rejected with the same line as a client
+        found = [fault for fault in found if fault.cause != "rejected_clients"]
+    return found + expired
 
 
 def _overlaps(fault: LoggedFault, others: Iterable[LoggedFault]) -> bool:
@@ -129,11 +136,18 @@ def _length_ns(burst: Lines) -> int:
 
 def _bursts(lines: Iterable[LogLine], pause_ns: int) -> list[list[LogLine]]:
     bursts: list[list[LogLine]] = []
-    for line in lines:
+    for merged in lines:
+        # In a very long log, one line stands for those of minutes or hours. If they were rare, they were no burst.
+        is_sparse = merged.last_ns - merged.first_ns > pause_ns * (merged.count - 1)
+        line = replace(merged, count=1, span_ns=None) if is_sparse else merged
         if not bursts or _began_ns(line) - bursts[-1][-1].last_ns > pause_ns:
             bursts.append([])
         bursts[-1].append(line)
     return bursts
+
+
+def _count_per_minute(line: LogLine) -> int:
+    return max(1, line.count * _MINUTE_NS // max(_MINUTE_NS, line.last_ns - line.first_ns))
 
 
 def _between(lines: Lines, since_ns: int, until_ns: int) -> Lines:
@@ -238,7 +252,7 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
         return _number(line, "response size")
 
     def total(lines: Lines) -> int:
-        stats = sum(size(line) * line.count for line in lines if line.msg != _SLOW_APPLY)
+        stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != _SLOW_APPLY)
         return max(stats, sum(size(line) for line in lines if line.msg == _SLOW_APPLY))
 
     large = [line for line in member.saying("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
@@ -297,6 +311,14 @@ def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
         used, limit = (count_text(_number(burst[0], field)) for field in ("used", "limit"))
         text = f"{member.name} has {used} of {limit} files open, and accepts no more clients."
         yield member.fault("open_files", burst, text, pause_ns=_FILES_PERIOD_NS, detail="new clients have to wait")
+
+
+def _rejected_clients(member: MemberLines) -> Iterator[LoggedFault]:
+    lines = [line for line in member.saying("rejected connection") if _EXPIRED.search(str(line.fields.get("error")))]
+    for burst in _bursts(lines, _RETRY_NS):
+        detail = members_text(sorted({str(line.fields.get("remote-addr")).rpartition(":")[0] for line in burst}))
+        text = f"{member.name} rejects connections from {detail}, because their certificate has expired."
+        yield member.fault("rejected_clients", burst, text, pause_ns=_RETRY_NS, detail=detail)
 
 
 def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, str]) -> Iterator[LoggedFault]:

@@ -9,7 +9,7 @@ from helios_desktop.core.sources.etcd.logs.line import LogLine
 
 STARTING: Final = "starting an etcd server"
 _READY: Final = frozenset({"published local member to cluster through raft", "ready to serve client requests"})
-_NOT_JOINED: Final = "failed to publish local member to cluster through raft"
+NOT_JOINED: Final = "failed to publish local member to cluster through raft"
 _START_ERRORS: Final = frozenset({"discovery failed", "failed to start etcd", "failed to verify flags"})
 """These can come before `STARTING`, for example if a port is in use."""
 _LAST_WORDS: Final = _START_ERRORS | {"server error"}
@@ -55,7 +55,7 @@ _FATAL_REASONS: Final = tuple(
             "damaged_database",
             (
                 r"failed to open database: (?:invalid database|checksum error|file size too small)"
-                r"|failed to recover v3 backend from snapshot|of the backend is missing"
+                r"|(?:failed to recover v3|recovering) backend from snapshot|of the backend is missing"
                 r"|does not match with snapshot|freepages: failed|invalid freelist page|invalid page type"
                 r"|[Pp]age expected to be|page \d+ already freed|failed to unmarshal mvccpb|failed to find a bucket"
                 f"|{_BAD_ADDRESS}"
@@ -150,7 +150,7 @@ def _quote(line: LogLine) -> str:
 
 def _find_why_it_waits(process: Sequence[LogLine]) -> StartFailure | None:
     """The peers of such a member log the same errors, but they have joined, or have the error with only one peer."""
-    waiting = [line for line in process if line.msg == _NOT_JOINED]
+    waiting = [line for line in process if line.msg == NOT_JOINED]
     if not waiting:
         return None
     for cause, pattern, meaning in _WAITING_REASONS:

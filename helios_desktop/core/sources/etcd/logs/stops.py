@@ -15,7 +15,8 @@ from helios_desktop.core.sources.etcd.logs.identities import Span
 from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, ClusterPast, error_of
 from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVER, Run, Stay, Timeline
 
-_CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused")
+_CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused|find local node")
+"""A member that shuts down forgets its peers before it stops listening. In the text format, only that shows it."""
 _REFUSED: Final = re.compile("connection refused")
 _RECONNECT_NS: Final = NS // 2
 """A connection that is back sooner was only replaced. That happens long after a machine is back."""
