@@ -25,7 +25,7 @@ def unexplained_faults(
     known = FaultTimes(fault for fault in faults if fault.is_lost or fault.cause == "data_lost")
     found = [fault for timeline in past.timelines.values() for fault in _mismatches(past, timeline, known)]
     found += _without_first_leader(past, FaultTimes([*(one for one in faults if one.is_lost), *found]))
-    found += _first_change(past)
+    found += (*_first_change(past), *_removed(past, known))
     found += _unreached(past, FaultTimes([*faults, *found]))
     spans = [(one.began_ns[0], one.ended_ns[1] if one.ended_ns else NEVER) for one in outages]
     spans += [(one.since_ns, one.until_ns or NEVER) for one in found]
@@ -103,6 +103,18 @@ def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:
             text = f"{past.name(stay.member)} lost the leader {old}. The lines before that are missing."
             lines, detail = (lost.line, stay.first.line), f"leadership moved from {old} to {new}"
             yield LoggedFault("leader_change", (), lost.at_ns, stay.since_ns, text, lines, detail=detail)
+
+
+def _removed(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Yield the members that ended because of a removal which no log shows."""
+    logs = [timeline.log for timeline in past.timelines.values()]
+    shown = {entry.peer for log in logs for entry in log.entries if entry.says is Says.REMOVED}
+    for member, timeline in past.timelines.items():
+        end, name = timeline.runs[-1].end if timeline.runs else None, timeline.log.name
+        is_removed = end is not None and end.line.msg.startswith("data-dir") and member not in shown
+        if end and is_removed and not known.overlap(name, end.at_ns, end.at_ns):
+            text = f"{name} has shut down, because it was removed from the cluster."
+            yield LoggedFault("removed_member", (name,), end.at_ns, None, text, (end.line,), is_lost=True)
 
 
 def _unreached(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:

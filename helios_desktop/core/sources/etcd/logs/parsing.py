@@ -24,7 +24,7 @@ from helios_desktop.core.sources.etcd.logs.envelopes import (
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.messages import Fields, LineKind, kind_of, known_kind
 from helios_desktop.core.sources.etcd.logs.redaction import kept_fields, scrubbed
-from helios_desktop.core.sources.etcd.logs.text_formats import console_fields, cut_fields, old_fields, translated
+from helios_desktop.core.sources.etcd.logs.text_formats import console_fields, cut_fields, journal_fields, old_fields
 from helios_desktop.core.sources.etcd.logs.thinning import joined_ranges, thinned
 
 MAX_LINES: Final = 40_000
@@ -74,10 +74,12 @@ class _Writer:
 
     at_s, stamp: the time of its last line, and that of this line's envelope
     windows:     per flood, the seconds that one line stands for, if they are more than one
+    is_on_copy:  it runs on a copy of the data. At each start, k3s and RKE2 force a new cluster on one, just to read it
     undated:     the number, the envelope's time and the fields of its first lines, while no line has had a year
     """
 
     is_etcd: bool = False
+    is_on_copy: bool = False
     total: int = 0
     unreadable: int = 0
     at_s: float = 0
@@ -204,7 +206,9 @@ class _Parser:
         if not writer.is_etcd:
             writer.is_etcd = _is_etcd(message, str(fields.get("caller")))
         second = int(at_s)
-        if kind is None:
+        if message == "starting an etcd server":
+            writer.is_on_copy = str(fields.get("data-dir")).endswith("/etcd-tmp")
+        if kind is None or (writer.is_on_copy and level not in {"fatal", "panic"}):
             pass
         elif kind.rank is None or length > _MAX_FLOOD_LINE:
             if kind.rank is None:
@@ -221,7 +225,7 @@ class _Parser:
                     flood.badness, flood.worst = badness, (self._number, at_s, fields)
             else:
                 self._begin_flood(key, _Flood(window, at_s, at_s, 1, badness, (self._number, at_s, fields)))
-        if second != int(writer.at_s):
+        if second != int(writer.at_s) and not writer.is_on_copy:
             self._add_second(writer, second)
         writer.total += 1
         writer.at_s, writer.stamp = at_s, stamp
@@ -288,13 +292,13 @@ class _Parser:
                 if writer.undated:
                     self._add_undated(writer, _old_time_s(writer, fields["ts"], stamp), stamp)
                 self._add(writer, stamp, _old_time_s(writer, fields["ts"], stamp), fields, len(text))
-            elif "etcd" in program and (fields := translated(text)):
+            elif "etcd" in program and (fields := journal_fields(text)):
                 # As a service, etcd 3.4 leaves the time and the level to the journal.
                 writer = self._writer(host, program)
                 if at_s := _time_s(writer, stamp):
-                    self._add(writer, stamp, at_s, fields | {"level": "info"}, len(text))
+                    self._add(writer, stamp, at_s, fields, len(text))
                 else:
-                    writer.undated.append((self._number, stamp, fields | {"level": "info"}))
+                    writer.undated.append((self._number, stamp, fields))
                     if len(writer.undated) * len(self._writers) >= _MAX_UNDATED or len(text) > _MAX_FLOOD_LINE:
                         self._add_undated(writer)
             elif text.startswith('{"') and all(f'"{name}":' in text for name in ("level", "ts", "caller", "msg")):

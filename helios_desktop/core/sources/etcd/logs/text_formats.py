@@ -17,6 +17,10 @@ _MAX_OLD_START: Final = 250
 """Log viewers and test runners put columns of their own before a line."""
 _WHOLE_FIELDS: Final = re.compile(r'\{(?:"[^"]*+":(?:"(?:[^"\\]++|\\.)*"|\[[^\]]*+\]|[\w.]++),)+')
 _PEER_FAILURE: Final = re.compile(r"failed to (?:dial|read|write|heartbeat|post) ([0-9a-f]{1,16}) on ")
+_OLD_FATAL: Final = re.compile(
+    r"read wal error \(|open wal error: |walpb: crc mismatch|recovering backend from snapshot error: "
+    r"|member [0-9a-f]{1,16} has already been bootstrapped|tocommit\(\d+\) is out of range"
+)
 _LEVELS: Final = {"C": "fatal", "F": "fatal", "E": "error", "W": "warn", "D": "debug"}
 
 # A name in angle brackets is a field.
@@ -128,10 +132,17 @@ def old_fields(text: str) -> dict[str, Any] | None:
     message = "authentication" if package == "auth" else text[found.end() :].rstrip()
     fields = {"level": _LEVELS.get(level or raft_level, "info"), "ts": time or raft_time.replace("/", "-")}
     fields |= {"caller": f"{package or 'raft'}/", "msg": message}
-    return fields if raft_time or package == "raft" else fields | (translated(message) or {})
+    return fields if raft_time or package == "raft" else fields | (_translated(message) or {})
 
 
-def translated(message: str) -> dict[str, Any] | None:
+def journal_fields(text: str) -> dict[str, Any] | None:
+    """Return the fields of a line of etcd 3.4 whose time and level are the journal's, or None if it does not matter."""
+    if _OLD_FATAL.match(text):
+        return {"level": "fatal", "caller": "etcdserver/", "msg": text}
+    return (fields := _translated(text)) and fields | {"level": "info"}
+
+
+def _translated(message: str) -> dict[str, Any] | None:
     """Return today's `msg` and fields for a message of the text format, or None if it does not matter."""
     if found := _PEER_FAILURE.match(message):
         # "peer became inactive" follows on a line of its own, without this reason.

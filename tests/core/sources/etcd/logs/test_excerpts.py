@@ -5,7 +5,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.signs import MemberLines, find_signs
-from tests.core.sources.etcd.logs.real_logs import histories_of
+from tests.core.sources.etcd.logs.real_logs import histories_of, real_lines
 from tests.core.sources.etcd.logs.said import ZERO_NS, member, said, start, text_of
 
 Said = tuple[float, str]
@@ -68,6 +68,17 @@ def test_cluster_id_mismatch_does_not_say_who_is_wrong() -> None:
 def test_member_that_does_not_join_is_stuck_unless_it_soon_does() -> None:
     assert found(*not_joined(0, 7, 14)) == ["not_ready a"]
     assert found(*not_joined(0, 7, 14), said(20, "published local member to cluster through raft")) == []
+
+
+def test_removal_that_no_log_shows_is_why_a_member_ends() -> None:
+    assert found(said(0, "data-dir used by this member must be removed")) == ["removed_member a"]
+
+
+def test_temporary_etcd_of_k3s_is_no_forced_cluster() -> None:
+    """A real etcd was started between two runs of `a` as k3s does it: on a copy, with --force-new-cluster."""
+    (history,) = histories_of(real_lines("temporary-copy"))
+    assert [(fault.cause, fault.members) for fault in history.faults] == [("stopped", ("a",))]
+    assert history.outages == ()
 
 
 def test_refused_write_shows_a_full_database() -> None:

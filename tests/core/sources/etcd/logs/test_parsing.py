@@ -163,6 +163,11 @@ def test_journal_without_any_year_is_from_the_last_twelve_months() -> None:
     assert "no year" in file.remark
 
 
+def test_fatal_error_of_3_4_is_known_by_its_text_in_a_journal() -> None:
+    (line,) = parsed("2026-01-01T00:00:01+0000 cp1 etcd[1]: member ab has already been bootstrapped").lines
+    assert line.level == "fatal"
+
+
 def test_pager_leaves_the_whole_fields_and_the_beginning_of_a_fatal_error() -> None:
     slow = written("slow fdatasync", 0, "warn", {"took": "2.5s", "expected-duration": "1000ms"})
     file = parsed(f"{slow[:-5]}>", f"{LINE[:-3]}>", f"{written('cannot go on', 2, 'panic')[:-5]}>")
