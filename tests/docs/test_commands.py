@@ -19,6 +19,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster, SavedCluster
 from helios_gateway import cli
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.cli.command_line import parse, run
+from tests.core.sources.etcd.logs.real_logs import real_lines
 from tests.e2e.conftest import own_gateway
 
 __all__ = ["own_gateway"]  # a fixture
@@ -60,6 +61,8 @@ async def test_helios_desktop_commands_in_the_docs_work(
     for name in ("CONFIG", "DATA", "STATE"):
         monkeypatch.setenv(f"XDG_{name}_HOME", str(tmp_path))
     monkeypatch.setattr(doctor, "probe_qt", lambda: QtFacts(missing="PySide6"))
+    for number, lines in enumerate(real_lines("stops").values(), 1):
+        (tmp_path / f"cp{number}.log").write_bytes(b"".join(lines))
     ran = set()
     async with embedded_gateway(seed=11) as gateway:
         saved_cluster = SavedCluster(id="prod-eu", name="prod-eu", addresses=(gateway.url,), username=gateway.username)
