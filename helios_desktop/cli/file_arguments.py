@@ -5,6 +5,7 @@ import shlex
 import sys
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
+from contextvars import ContextVar
 from functools import partial, wraps
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -22,8 +23,8 @@ from helios_desktop.core.recordings.given_files import as_recording, find_files,
 from helios_desktop.core.system.terminal import escaped
 
 LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
-FROM_LOGS: Final = "helios_desktop.from_logs"
-"""This key is in the `meta` of click's context if the recording was made from logs."""
+is_from_logs: Final = ContextVar("is_from_logs", default=False)
+"""Whether the recording of this command was made from logs."""
 files_argument: Final = click.argument("files", metavar="RECORDING | LOG...", nargs=-1, required=True, type=FILE)
 
 
@@ -63,16 +64,18 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
         with suppress(OSError):
             if any(log.exists() and out.samefile(log) for log in logs):
                 raise CommandError(ExitCode.FAILURE, f"{out} is one of the logs. Choose another name for --out.")
-    click.get_current_context().meta[FROM_LOGS] = True
     with TemporaryDirectory(prefix="helios-") as scratch:
         work = partial(as_recording, logs, Path(scratch))
         path = await run_job(work, "reading logs", failures=SAVE_ERRORS, err=sys.stderr)
         with opened(path) as reader:
             for remark in read_manifest(reader).remarks:
                 print_message(sys.stderr, escaped(remark))
+        token = is_from_logs.set(True)
         try:
             yield path
         except CommandError as error:
             # The temporary file is gone when the user reads this.
             sentence = str(error).replace(f"{path} has", "The logs have")
             raise CommandError(error.code, sentence.replace(str(path), shlex.join(map(str, logs)))) from None
+        finally:
+            is_from_logs.reset(token)

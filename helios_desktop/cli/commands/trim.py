@@ -11,7 +11,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.file_arguments import FROM_LOGS, recording_argument
+from helios_desktop.cli.file_arguments import is_from_logs, recording_argument
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved, resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
@@ -59,7 +59,7 @@ async def command(
         bounds = TimeRange(since=BeforeEnd(last_ns))
     if recovers and not bounds.is_open:
         raise click.UsageError("--recover saves the whole recording: trim the new one afterwards.")
-    if bounds.is_open and not recovers and FROM_LOGS not in click.get_current_context().meta:
+    if bounds.is_open and not recovers and not is_from_logs.get():
         raise click.UsageError("no part given: use --last, or --since and --until.")
     options = TrimOptions(bounds=bounds, **values)
     return await (recover if recovers else trim)(options, now_ns=make_clock()(), err=sys.stderr)
