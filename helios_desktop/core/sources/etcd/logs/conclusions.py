@@ -66,11 +66,11 @@ class Conclusion(Struct, frozen=True, gc=False, omit_defaults=True):
     number: int = 0
 
 
-class _Text(Struct, gc=False):
+class _ConcludedLine(Struct, gc=False):
     conclusion: Conclusion
 
 
-class Memory(Struct, frozen=True, gc=False):
+class LogMemory(Struct, frozen=True, gc=False):
     """What is remembered about a member.
 
     numbers:    those of the conditions in its report
@@ -81,10 +81,12 @@ class Memory(Struct, frozen=True, gc=False):
     stopped_ns: int | None = None
 
 
-_decode: Final = msgspec.json.Decoder(_Text).decode
+_decode: Final = msgspec.json.Decoder(_ConcludedLine).decode
 
 
-def _read(memory: Memory, report: MemberReport, observation: Observation, _others: Sequence[Memory]) -> Reading[Memory]:
+def _read(
+    memory: LogMemory, report: MemberReport, observation: Observation, _others: Sequence[LogMemory]
+) -> Reading[LogMemory]:
     if observation.kind is not Kind.LOG:
         return Reading(memory, report)
     try:
@@ -121,8 +123,8 @@ def _is_plausible(condition: ProvedCondition) -> bool:
 
 
 def _with_state(
-    memory: Memory, report: MemberReport, state: State, observation: Observation
-) -> tuple[Memory, MemberReport]:
+    memory: LogMemory, report: MemberReport, state: State, observation: Observation
+) -> tuple[LogMemory, MemberReport]:
     at_ns, is_running = observation.received_ns, state.role is not Role.UNKNOWN
     if is_running and memory.stopped_ns is not None:
         report = replace(report, restart=Sourced(Restart(memory.stopped_ns), observation))
@@ -132,4 +134,4 @@ def _with_state(
     return memory, with_status(report, status, observation)
 
 
-READER: Final = Reader(Memory, CAPABILITIES, _read)
+READER: Final = Reader(LogMemory, CAPABILITIES, _read)
