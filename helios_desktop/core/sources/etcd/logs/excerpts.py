@@ -48,7 +48,7 @@ def _until_ns(timeline: Timeline, last: LineEntry) -> int | None:
 
 
 def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Iterator[LoggedFault]:
-    """Both sides log the same, so the lines do not tell which one is wrong."""
+    """Both sides log the same, so the lines do not show which one is wrong."""
     name = timeline.log.name
     for series in _series(one for one in timeline.log.entries if one.line.msg.endswith("cluster ID mismatch")):
         peers = sorted({past.name(one.peer) for one in series if one.peer})
