@@ -1,5 +1,5 @@
 # All commands for developers. Each target first creates .venv if it is missing, or updates it if the lock has changed.
-.PHONY: help demo test suite test-pythons test-lowest etcd nats prometheus alerts-proof chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop ssh-proofs layouts mutants hostile hostile-etcd soak package package-test lock venv clean
+.PHONY: help demo server test suite test-pythons test-lowest etcd nats prometheus alerts-proof chaos lint docs screenshots bench gallery monkey fuzz truth lab laptop ssh-proofs layouts mutants hostile hostile-etcd soak package package-test lock venv clean
 PYTHON ?= python3
 export PYTHON
 VENV = .venv
@@ -15,6 +15,7 @@ export HELIOS_ETCD HELIOS_NATS HELIOS_PROMETHEUS
 
 help:
 	@echo "make demo     open the app on a local demo cluster (without a display: in this terminal)"
+	@echo "make server   install both programs into .venv/bin without Qt, for a machine without a screen"
 	@echo "make test     run lint, types, import contracts and all tests; about ten minutes on two cores"
 	@echo "make test-pythons  run all tests with the oldest and the newest supported Python"
 	@echo "make test-lowest   run all tests with the lowest versions of packages that pyproject.toml allows"
@@ -44,10 +45,15 @@ help:
 	@echo "make clean    delete .venv and everything that was built"
 
 venv:
-	@packaging/make-venv.sh $(VENV) $(LOCK)
+	@packaging/make-venv.sh test $(VENV) $(LOCK)
 
-demo: venv
-	@.venv/bin/python -m helios_desktop --demo --or-terminal
+demo:
+	@packaging/make-venv.sh demo $(VENV) $(LOCK)
+	@$(VENV)/bin/python -m helios_desktop --demo --or-terminal
+
+server:
+	@packaging/make-venv.sh server $(VENV) $(LOCK)
+	@echo "helios-desktop and helios-gateway are in $(abspath $(VENV))/bin"
 
 lint: venv
 	.venv/bin/ruff check .
@@ -65,7 +71,7 @@ test-pythons:
 	@packaging/test-pythons.sh 3.11 3.14
 
 test-lowest: $(UV)
-	$(UV) pip compile --resolution lowest-direct $(COMPILE) --all-extras pyproject.toml -o build/lowest.lock
+	$(UV) pip compile --resolution lowest-direct $(COMPILE) --all-extras --group build pyproject.toml -o build/lowest.lock
 	$(MAKE) suite VENV=build/lowest LOCK=build/lowest.lock PYTHON="$$(packaging/find-python.sh 3.11)"
 
 etcd nats prometheus:
@@ -140,10 +146,13 @@ $(UV):
 COMPILE = --quiet --universal --generate-hashes --no-header --no-annotate --no-emit-index-url --no-emit-find-links \
 	--python-version 3.11
 
+# The first lock decides the versions; the other two follow it. `make lock UPGRADE=` keeps the versions.
+UPGRADE = --upgrade
 lock: $(UV)
-	$(UV) pip compile --upgrade $(COMPILE) --all-extras pyproject.toml -o requirements.lock
-	$(UV) pip compile --upgrade $(COMPILE) --extra gui --extra nats --extra uvloop --group package pyproject.toml \
-		-o packaging/requirements.lock --constraint requirements.lock
+	$(UV) pip compile $(UPGRADE) $(COMPILE) --all-extras --group build pyproject.toml -o requirements.lock
+	$(UV) pip compile $(UPGRADE) $(COMPILE) --extra nats --extra uvloop --group build pyproject.toml \
+		-o packaging/app.lock --constraint requirements.lock
+	$(UV) pip compile $(UPGRADE) $(COMPILE) --group package -o packaging/tools.lock --constraint requirements.lock
 
 clean:
 	rm -rf .venv build dist .mypy_cache .pytest_cache .ruff_cache .hypothesis

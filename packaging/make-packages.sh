@@ -12,14 +12,16 @@ fail() { echo "$1" >&2; exit 1; }
 step() { doing=$1; echo "$1 …"; }
 quietly() { "$@" >>"$log" 2>&1 || fail "$doing: $(tail -n 1 "$log") (details in $log)"; }
 
+PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.system_check package >/dev/null
+
 # A separate environment, so that no test dependency gets into a package.
 stamp=$work/venv/.locked
-wanted=$(cksum <packaging/requirements.lock)
+wanted=$(cat packaging/app.lock packaging/tools.lock | cksum)
 if [ "$(cat "$stamp" 2>/dev/null)" != "$wanted" ]; then
-    step "Setting up $work/venv from packaging/requirements.lock"
+    step "Setting up $work/venv"
     rm -rf "$work/venv"
     quietly "${PYTHON:-python3}" -m venv "$work/venv"
-    quietly "$work/venv/bin/python" -m pip install --require-hashes -r packaging/requirements.lock
+    quietly "$work/venv/bin/python" -m pip install --require-hashes --no-deps -r packaging/app.lock -r packaging/tools.lock
     # Plugins of Qt for other platforms, and one that would add half of GTK.
     (
         cd "$work"/venv/lib/python3*/site-packages/PySide6/Qt
@@ -57,10 +59,6 @@ step "Wheel and source of $VERSION"
 quietly hatchling build
 quietly python -m pip install --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
 
-# PyInstaller only warns about libraries that it cannot find, and the window would not start.
-missing=$(QT_QPA_PLATFORM=xcb python -m helios_desktop.core.system.system_libraries)
-[ -z "$missing" ] || fail "Libraries for the packages are missing. On Debian or Ubuntu: sudo apt-get install --no-install-recommends $missing"
-
 step "Icons, man pages and completion"
 rm -rf "$work/files"
 quietly env PYTHONPATH=packaging python -m helios_packaging "$work/files" "$VERSION" "$(date -u -d "@$SOURCE_DATE_EPOCH" +%F)"
@@ -81,9 +79,8 @@ if command -v micromamba >/dev/null; then
         # PEP 600: pip asks this module which wheels it can install.
         echo 'def manylinux_compatible(major, minor, _machine): return (major, minor) <= (2, 28)' \
             >"$cli/python/lib/python3.13/site-packages/_manylinux.py"
-        # Each package has a line for each of its hashes.
-        sed '/^\(pyqtgraph\|pyside6-essentials\|qasync\|shiboken6\)==/,/[^\\]$/d' packaging/requirements.lock >"$cli/lock"
-        quietly "$cli/python/bin/python" -m pip install --only-binary :all: --require-hashes -r "$cli/lock"
+        sed -f packaging/without-qt.sed packaging/app.lock packaging/tools.lock >"$cli/lock"
+        quietly "$cli/python/bin/python" -m pip install --only-binary :all: --require-hashes --no-deps -r "$cli/lock"
         echo "$wanted" >"$cli/.locked"
     fi
     quietly "$cli/python/bin/python" -m pip install --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"

@@ -1,12 +1,16 @@
 #!/bin/sh
-# make-venv.sh FOLDER LOCK: creates a virtual environment, unless it already holds the locked packages.
-# Called by the Makefile. Prints one line a problem; everything else goes to build/setup.log.
+# make-venv.sh PURPOSE FOLDER LOCK: adds to a virtual environment what it lacks for a purpose. Called by the Makefile.
+#   server  the app without Qt
+#   demo    the app; with Qt only if a window can be shown
+#   test    all of LOCK, of which the app's packages are a part
+# Prints one message per problem; everything else goes to build/setup.log.
 set -eu
 cd "$(dirname "$0")/.."
 mkdir -p build
 log=build/setup.log
-venv=${1:-.venv}
-lock=${2:-requirements.lock}
+purpose=${1:-test}
+venv=${2:-.venv}
+lock=${3:-requirements.lock}
 
 fail() { echo "$1" >&2; exit 1; }
 
@@ -20,32 +24,40 @@ for candidate in "${PYTHON:-python3}" python3.14 python3.13 python3.12 python3.1
 done
 [ -n "$python" ] || fail "Helios Desktop needs Python 3.11 to 3.14; found $("${PYTHON:-python3}" --version 2>&1 | head -n 1). Install one of these, or specify its path: make PYTHON=/path/to/python3.14"
 
+: >"$log"
+qt=$(PYTHONPATH=packaging "$python" -m helios_packaging.system_check "$purpose")
+
 # `same FILE WORDS`: whether FILE holds just these, as it was left when that part was done.
 same() { [ -f "$1" ] && [ "$(cat "$1")" = "$2" ]; }
+pip_install() { "$venv/bin/python" -m pip install --disable-pip-version-check --quiet --no-deps "$@" >>"$log" 2>&1; }
+
 # With the patch release, because each has bugs of its own.
-locked=$("$python" -c 'import sys; print(sys.version_info[:3])')$(cksum < "$lock")
-described=$(cksum < pyproject.toml)
+locked=$("$python" -c 'import sys; print(sys.version_info[:3])')$(cat "$lock" packaging/app.lock | cksum)
 if ! same "$venv/.locked" "$locked"; then
-    echo "Setting up $venv from $lock (once; about a minute) …"
     rm -rf "$venv"
-    "$python" -m venv "$venv" >"$log" 2>&1 || fail "Python cannot create a virtual environment. On Debian or Ubuntu: sudo apt-get install python3-venv (details in $log)"
-    "$venv/bin/python" -m pip install --disable-pip-version-check --quiet --require-hashes -r "$lock" >>"$log" 2>&1 \
-        || fail "The locked packages could not be installed: $(grep -m 1 -i error "$log" || tail -n 1 "$log") (details in $log)"
+    "$python" -m venv "$venv" >>"$log" 2>&1 || fail "Python cannot create a virtual environment: $(tail -n 1 "$log") (details in $log)"
     echo "$locked" >"$venv/.locked"
-fi
-if ! same "$venv/.described" "$described"; then
-    "$venv/bin/python" -m pip install --disable-pip-version-check --quiet --no-deps --no-build-isolation --editable . >>"$log" 2>&1 \
-        || fail "The project itself could not be installed: $(tail -n 1 "$log") (details in $log)"
-    echo "$described" >"$venv/.described"
+    echo 0 >"$venv/.level"
 fi
 
-packages=$("$venv/bin/python" -m helios_desktop.core.system.system_libraries)
-if [ -n "$packages" ]; then
-    if [ "$(id -u)" = 0 ] && command -v apt-get >/dev/null 2>&1; then
-        echo "Installing the system libraries that Qt needs: $packages"
-        { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends $packages; } >>"$log" 2>&1 \
-            || fail "These system libraries could not be installed: $packages (details in $log)"
-    else
-        fail "Qt needs system libraries that are missing. On Debian or Ubuntu: sudo apt-get install --no-install-recommends $packages"
-    fi
+# Each level contains the lower ones.
+case $purpose-$qt in
+test-*) level=3 what="the app and the tools of the tests" ;;
+demo-qt) level=2 what="the app" lock=packaging/app.lock ;;
+*) level=1 what="the app without its window" lock=$venv/without-qt.lock ;;
+esac
+if [ "$(cat "$venv/.level")" -lt $level ]; then
+    echo "Installing $what into $venv (once) …"
+    [ $level != 1 ] || sed -f packaging/without-qt.sed packaging/app.lock >"$lock"
+    # The demo starts sooner if Python compiles only the modules that it imports.
+    [ "$purpose" = demo ] && compile=--no-compile || compile=--compile
+    pip_install $compile --require-hashes --requirement "$lock" \
+        || fail "The locked packages could not be installed: $(grep -m 1 '^ERROR' "$log" || tail -n 1 "$log") (details in $log)"
+    echo $level >"$venv/.level"
+fi
+
+described=$(cksum <pyproject.toml)
+if ! same "$venv/.described" "$described"; then
+    pip_install --no-build-isolation --editable . || fail "The project itself could not be installed: $(tail -n 1 "$log") (details in $log)"
+    echo "$described" >"$venv/.described"
 fi

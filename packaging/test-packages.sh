@@ -22,6 +22,7 @@ root=$work/root
 log=$work/log
 python=$PWD/build/package/venv/bin/python
 version=$("$python" -c 'import tomllib; print(tomllib.load(open("pyproject.toml", "rb"))["project"]["version"])')
+cli_archive=$PWD/dist/helios-desktop-cli-$version-linux-$(uname -m).tar.gz
 mkdir -p "$work"
 finish() {
     [ "$1" = 0 ] || { echo "Last lines of $log:"; tail -n 15 "$log"; } >&2
@@ -74,6 +75,13 @@ check_commands() {
     [ "$(output_of helios-desktop --version)" = "helios-desktop $1" ] || fail "helios-desktop --version does not print $1"
     output_of helios-desktop tail --demo --seed 7 --for 3 | grep -q leader_change || fail "tail --demo shows no leader"
     inside helios-gateway --config /etc/helios-gateway.toml --check-config
+}
+
+# The example recording, the fonts, the web page and the template of the report must be in the folder `$1`.
+check_resources() {
+    step "resources"
+    diff --recursive --exclude='*.py' --exclude=__pycache__ resources/helios_resources "$1/_internal/helios_resources" >>"$log" ||
+        fail "the resources of the package differ from the source"
 }
 
 # Starts the window on a virtual screen, waits until it is drawn, and saves a screenshot.
@@ -144,6 +152,7 @@ try_deb() {
     check_commands "$version"
     grep -q application/x-helios-recording "$root/usr/share/mime/types" || fail "the MIME type is not registered"
     grep -q x-scheme-handler/helios "$root/usr/share/applications/mimeinfo.cache" || fail "the helios:// links are not registered"
+    check_resources "$root/usr/lib/helios-desktop"
     check_window "deb-$1"
     step "doctor"
     inside helios-desktop doctor
@@ -177,9 +186,10 @@ try_service() {
     local cgroup=/sys/fs/cgroup/package-test code=0
     echo "The gateway as a service, as docs/gateway.md says"
     enter trixie
-    step "install systemd and etcd"
-    inside apt-get install -y --no-install-recommends systemd-sysv sudo openssl iproute2 etcd-server
+    step "install systemd, etcd and sshd"
+    inside apt-get install -y --no-install-recommends systemd-sysv sudo openssl iproute2 etcd-server curl openssh-server
     cp packaging/test-service.sh dist/helios-desktop_"$version"_*.deb "$root/root"
+    [ ! -e "$cli_archive" ] || tar --extract --file "$cli_archive" --directory "$root/root"
     page_as_script >"$root/root/page.sh"
     cat >"$root/etc/systemd/system/administrator.service" <<'END'
 [Unit]
@@ -194,12 +204,12 @@ Environment=HOME=/root LANG=C.UTF-8 TERM=xterm
 ExecStart=sh -c "while sleep 1; do echo correct horse || exit; done | script --quiet --return --command ./test-service.sh /dev/null"
 StandardOutput=append:/root/log
 StandardError=append:/root/log
-TimeoutStartSec=600
+TimeoutStartSec=900
 [Install]
 WantedBy=multi-user.target
 END
     inside systemctl enable administrator
-    step "install, configure, start and watch"
+    step "install, configure, start and watch; then etcd directly, over SSH, in the terminal and from its logs"
     unmount # systemd-nspawn has its own mounts
     mount -t cgroup2 cgroup2 /sys/fs/cgroup
     mkdir -p "$cgroup"
@@ -209,7 +219,7 @@ END
             --link-journal=no --console=pipe </dev/null >>"$log" 2>&1
     ) || code=$?
     cat "$root/root/log" >>"$log"
-    [ "$code" = 0 ] || fail "docs/gateway.md does not work"
+    [ "$code" = 0 ] || fail "docs/gateway.md or a way to etcd does not work"
     leave
 }
 
@@ -236,10 +246,9 @@ try_rpm() {
 # The archive for servers must run with nothing but glibc 2.28 and itself. No Debian that can still be fetched is so old,
 # but conda-forge has that glibc for compilers.
 try_cli() {
-    local archive newest file=/tmp/demo.helios sysroot=$work/glibc
-    archive=$PWD/dist/helios-desktop-cli-$version-linux-$(uname -m).tar.gz
+    local newest file=/tmp/demo.helios sysroot=$work/glibc
     echo "The archive without the window, on glibc 2.28"
-    [ -e "$archive" ] || { step "skipped: without micromamba, make package does not build it"; return; }
+    [ -e "$cli_archive" ] || { step "skipped: without micromamba, make package does not build it"; return; }
     if [ ! -e "$sysroot" ]; then
         step "fetching glibc 2.28"
         micromamba create --yes --prefix "$sysroot" --override-channels --channel conda-forge sysroot_linux-64=2.28 >>"$log" 2>&1
@@ -247,10 +256,11 @@ try_cli() {
     leave
     mkdir -p "$root/proc" "$root/dev" "$root/tmp"
     cp -a "$sysroot"/*/sysroot/lib64 "$root"
-    tar --extract --file "$archive" --directory "$root"
+    tar --extract --file "$cli_archive" --directory "$root"
     cp "$root"/helios-desktop-cli/_internal/libz.so.1 "$root/lib64" # which each distribution has
     mount -t proc proc "$root/proc"
     mknod -m 666 "$root/dev/null" c 1 3
+    check_resources "$root/helios-desktop-cli"
     step "no file needs a newer glibc"
     # objdump fails for all files that are no programs or libraries.
     newest=$({ find "$root/helios-desktop-cli" -type f -exec objdump -T {} + 2>/dev/null || true; } |

@@ -1,6 +1,7 @@
 #!/bin/bash
 # Follows docs/gateway.md as an administrator would, on a new machine with systemd. Called by test-packages.sh, which
 # enters the password at each prompt. The cluster is an etcd of Debian that requires client certificates.
+# Then it uses each way to a cluster, with the installed program and with the archive for servers.
 set -euxo pipefail
 cd /root
 
@@ -9,12 +10,12 @@ echo "127.0.0.1 localhost gateway.example $(hostname)" >/etc/hosts
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=orders -keyout orders-ca.key -out orders-ca.crt
 for name in server client; do
     # Without a common name, which etcd would take for the name of a user.
-    openssl req -newkey rsa:2048 -nodes -subj /O=orders -addext subjectAltName=IP:10.0.0.1 -keyout "orders-$name.key" |
+    openssl req -newkey rsa:2048 -nodes -subj /O=orders -addext subjectAltName=IP:10.0.0.1,IP:127.0.0.1 -keyout "orders-$name.key" |
         openssl x509 -req -copy_extensions copy -CA orders-ca.crt -CAkey orders-ca.key -out "orders-$name.crt"
 done
 install -o etcd -m 600 orders-ca.crt orders-server.crt orders-server.key /var/lib/etcd
 cat >/etc/default/etcd <<'END'
-ETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379
+ETCD_LISTEN_CLIENT_URLS=https://10.0.0.1:2379,https://127.0.0.1:2379
 ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.1:2379
 ETCD_CERT_FILE=/var/lib/etcd/orders-server.crt
 ETCD_KEY_FILE=/var/lib/etcd/orders-server.key
@@ -33,5 +34,36 @@ systemctl reload helios-gateway
 helios-desktop check https://gateway.example:8443 --user ada --cacert gateway.crt --watch 1
 helios-desktop fetch https://gateway.example:8443 --user ada --cacert gateway.crt --since 1h --out night.helios
 helios-desktop tail night.helios | grep leader
+get() { curl --fail --silent --show-error --cacert gateway.crt "https://gateway.example:8443$1"; }
+for file in / /page/page.css /page/page.js /page/icon.svg; do get "$file" >/dev/null; done
+ls /usr/share/helios-desktop/helios-{rules.yml,dashboard.json}
 systemctl stop helios-gateway
 [ "$(systemctl show --property Result --value helios-gateway)" = success ]
+
+# This machine becomes a control plane node of kubeadm, to which root can log in.
+pki=/etc/kubernetes/pki/etcd
+install -D orders-ca.crt $pki/ca.crt
+for kind in crt key; do install -m 600 "orders-client.$kind" "$pki/healthcheck-client.$kind"; done
+ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519
+cp .ssh/id_ed25519.pub .ssh/authorized_keys
+echo "StrictHostKeyChecking accept-new" >.ssh/config
+systemctl start ssh
+# An incident for the logs.
+systemctl stop etcd
+sleep 5
+systemctl start etcd
+journalctl --sync
+journalctl --unit etcd --output cat | gzip >etcd.log.gz
+
+for program in /usr/bin/helios-desktop helios-desktop-cli/helios-desktop; do
+    [ -e $program ] || continue
+    $program check etcd --watch 1
+    $program check ssh://localhost --watch 1
+    $program incidents etcd.log.gz | grep -E 'stopped|restarted'
+    $program report etcd.log.gz --out report.html
+    # The terminal view, until it shows the leader.
+    : >screen
+    { timeout 120 sh -c 'until grep -q ★ screen; do sleep 1; done' && printf q && sleep 5; } |
+        timeout 150 script --quiet --return --flush --command "stty rows 30 cols 100; $program etcd" screen >/dev/null
+    grep -qF '[?1049h' screen # the full screen, and not the plain text for pipes
+done

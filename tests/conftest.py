@@ -2,6 +2,7 @@
 
 import gc
 import os
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -9,7 +10,9 @@ import pytest
 from hypothesis import HealthCheck, settings
 
 from helios_desktop.core.journal import schema
+from helios_desktop.core.system.system_libraries import missing_libraries
 from tests.examples import HAS_MUTANTS, IS_FUZZING
+from tests.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
 
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
     # By default, the screen of this platform has 800 × 800 pixels, which is too small for the window.
@@ -20,6 +23,19 @@ settings.register_profile("suite", _common, derandomize=True, max_examples=50)
 settings.register_profile("mutants", _common, derandomize=True, max_examples=10)
 settings.register_profile("fuzz", _common, max_examples=5_000)
 settings.load_profile("fuzz" if IS_FUZZING else "mutants" if HAS_MUTANTS else "suite")
+
+
+def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
+    """Without Qt's libraries, skip what imports Qt. This is the last hook before pytest-qt would load it."""
+    if missing_libraries():
+        pluginmanager.set_blocked("pytest-qt")
+        sys.meta_path.insert(0, SkipQt())
+
+
+def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
+    """Say in one line what was skipped because it is not installed."""
+    if line := skipped_line(str(report.longrepr[2]) for report in terminalreporter.stats.get("skipped", ())):
+        terminalreporter.write_line(line, yellow=True)
 
 
 def pytest_collection_finish() -> None:
@@ -35,6 +51,13 @@ def _same_umask() -> Iterator[None]:
     os.umask(before)
     yield
     os.umask(before)
+
+
+@pytest.fixture
+def qt_libraries() -> None:
+    """Skip the test on a system without them."""
+    if missing_libraries():
+        skip_unless_ci(missing(QT))
 
 
 @pytest.fixture(scope="session")

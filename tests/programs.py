@@ -1,13 +1,76 @@
-"""What a test does if a program that it needs is missing."""
+"""What a test does if something that it needs is not installed, and the line that says so after the run."""
 
 import os
-from typing import NoReturn
+import re
+import shutil
+from collections.abc import Iterable, Sequence
+from typing import Final, NoReturn
 
 import pytest
 
+from helios_desktop.core.system.system_libraries import install_command, missing_libraries, package_here
+
+QT: Final = "Qt's libraries"
+ROOT_RIGHTS: Final = "root"
+_TARGETS: Final = {"etcd": "etcd", "NATS": "nats", "Prometheus": "prometheus"}
+"""The servers that `make` downloads, and their targets."""
+_PACKAGES: Final = {
+    "appstreamcli": ("appstream",) * 3,
+    "dbus-daemon": ("dbus-daemon", "dbus-daemon", "dbus"),
+    "desktop-file-validate": ("desktop-file-utils",) * 3,
+    "ip": ("iproute2", "iproute", "iproute2"),
+    "ssh": ("openssh-client", "openssh-clients", "openssh"),
+    "sshd": ("openssh-server", "openssh-server", "openssh"),
+    "systemd-analyze": ("systemd",) * 3,
+    "unshare": ("util-linux",) * 3,
+}
+"""The package on Debian, Fedora and Arch, if it is not named after the program."""
+_MISSING: Final = re.compile(r"Missing: (.+?)\. ")
+
+
+def missing(*names: str) -> str:
+    """Return the reason to skip a test that needs these programs, in the form that `skipped_line` reads."""
+    return f"Missing: {', '.join(names)}. See docs/contributing.md."
+
 
 def skip_unless_ci(reason: str) -> NoReturn:
-    """Skip the test. In CI, fail it instead: a green run there must mean that it has passed."""
+    """Skip the test, or the module that is being imported. In CI, fail instead: there, green must mean passed."""
     if os.environ.get("CI"):
         pytest.fail(reason, pytrace=False)
-    pytest.skip(reason)
+    pytest.skip(reason, allow_module_level=True)
+
+
+def needs(*programs: str) -> pytest.MarkDecorator:
+    """Return a mark that skips a test unless these programs are installed."""
+    absent = [name for name in programs if not shutil.which(name)]
+    return pytest.mark.skipif(bool(absent), reason=missing(*absent))
+
+
+class SkipQt:
+    """For `sys.meta_path` on a system without Qt's libraries: skips each test or module that imports Qt."""
+
+    def find_spec(self, name: str, _path: Sequence[str] | None = None, _target: object = None) -> None:
+        """Skip if `name` is a module of Qt. Leave all others to the next finder."""
+        if name.startswith("PySide6.Qt"):
+            skip_unless_ci(missing(QT))
+
+
+needs_qt: Final = pytest.mark.usefixtures("qt_libraries")
+"""For a test that loads Qt only in another process."""
+
+
+def skipped_line(reasons: Iterable[str]) -> str:
+    """Return one line with all that the skipped tests lack, and how to get it; "" if they lack nothing."""
+    found = {name for reason in reasons for names in _MISSING.findall(reason) for name in names.split(", ")}
+    if not found:
+        return ""
+    names = sorted(found, key=lambda name: (name != QT, name.lower()))
+    programs = [name for name in names if name not in (QT, ROOT_RIGHTS, *_TARGETS)]
+    packages = [*missing_libraries().values()] if QT in names else []
+    packages += [package_here(_PACKAGES.get(name, (name, name, name))) for name in programs]
+    targets = [_TARGETS[name] for name in names if name in _TARGETS]
+    commands = [f"make {' '.join(targets)}"] if targets else []
+    commands += [install_command(packages)] if packages else []
+    how = [f"To get them: {' && '.join(commands)}"] if commands else []
+    as_root = ["Those that need root run with “sudo make test”."] if ROOT_RIGHTS in names else []
+    return " ".join([f"Skipped the tests that need {', '.join(names)}.", *as_root, *how])

@@ -34,15 +34,17 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check_results import Outcome, Verdict, note, ok, skipped
 from helios_desktop.core.system.files import size_of
-from helios_desktop.core.system.system_libraries import install_command, missing_libraries
+from helios_desktop.core.system.system_libraries import HOW_TO_GET_QT, install_command, missing_libraries, package_here
 from helios_desktop.core.system.version import DISTRIBUTION, program_version
 
 PROBE_OPTION: Final = "--probe-display"
 """The hidden option of `doctor` that makes a process write its `QtFacts` as JSON."""
 PROBE_TIMEOUT_S: Final = 20.0
 KEYRING_TIMEOUT_S: Final = 10.0
-_OPTIONAL: Final = frozenset({"gui", "uvloop"})
-"""Optional dependencies that the program can use."""
+_OPTIONAL: Final = frozenset({"uvloop"})
+"""The extras that the program can use."""
+_ONLY_FOR_WINDOW: Final = frozenset({"jeepney", "pyqtgraph", "pyside6-essentials", "qasync"})
+"""The dependencies that a server can do without."""
 _PACKAGE_NAME: Final = re.compile(r"[A-Za-z0-9._-]+")
 _EXTRA: Final = re.compile(r"extra == ['\"](\w+)['\"]")
 _OPENSSH: Final = re.compile(rb"OpenSSH_\D*(\d+)\.(\d+)")
@@ -112,7 +114,7 @@ class QtFacts(Struct, frozen=True, kw_only=True):
     """What Qt can do on this machine. Everything is empty if Qt cannot be loaded.
 
     missing:      the Python package that is not installed; "" if Qt is
-    libraries:    the system libraries that are missing, if Qt failed, and the Debian package of each
+    libraries:    the system libraries that are missing, if Qt failed, and the package of each
     qt:           its version
     platform:     Qt's platform plugin, like `xcb` or `wayland`
     has_display:  whether windows can be shown, and not only drawn into files
@@ -201,7 +203,7 @@ def versions() -> Versions:
             packages[name[0]] = version(name[0])
         except PackageNotFoundError:
             packages[name[0]] = ""
-        if extra is None:
+        if extra is None and name[0].lower() not in _ONLY_FOR_WINDOW:
             needed.add(name[0])
     return Versions(
         program_version(),
@@ -216,7 +218,7 @@ def _check_versions(found: Versions) -> Verdict:
     text = f"Helios Desktop {found.program}, {found.python}, {found.system}."
     if found.missing:
         missing = f"{text} Missing: {', '.join(found.missing)}."
-        return _failed(missing, "To reinstall the program, run in the project's folder: pip install '.'")
+        return _failed(missing, "Reinstall Helios Desktop.")
     if not is_supported():
         return _failed(f"{text} Cannot record or replay: {UnsupportedSqliteError()}.", UnsupportedSqliteError.ADVICE)
     return ok(text)
@@ -251,14 +253,14 @@ def _check_qt(facts: QtFacts) -> Verdict:
     missing, advice = [*facts.libraries], list[str]()
     if facts.missing:
         missing.insert(0, facts.missing)
-        advice.append("For the desktop app, run in the project's folder: pip install '.[gui]'")
+        advice.append(HOW_TO_GET_QT)
     if facts.libraries:
-        advice.append(f"On Debian or Ubuntu: {install_command(facts.libraries.values())}")
+        advice.append(f"To install the system libraries: {install_command(facts.libraries.values())}")
     if missing:
         return note(
             f"Qt cannot be loaded (missing: {', '.join(missing)}). The desktop app is not available; "
             "all other commands work.",
-            ". ".join(advice),
+            " ".join(advice),
         )
     if facts.failure:
         return _failed(f"Qt crashed: {facts.failure}", "Set QT_QPA_PLATFORM to xcb or wayland, or reinstall Qt.")
@@ -310,9 +312,8 @@ def _check_ssh() -> Verdict:
         done = None
     found = None if done is None else _OPENSSH.match(done.stderr)
     if found is None:
-        return note(
-            "OpenSSH is not installed. Only ssh:// needs it.", "On Debian or Ubuntu: sudo apt install openssh-client"
-        )
+        command = install_command([package_here(("openssh-client", "openssh-clients", "openssh"))])
+        return note("OpenSSH is not installed. Only ssh:// needs it.", f"To install it: {command}")
     major, minor = int(found[1]), int(found[2])
     if (major, minor) < _MIN_OPENSSH:
         advice = "For ssh://, use a known host and a key in ssh-agent, or install OpenSSH 8.4 or later."

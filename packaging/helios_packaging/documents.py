@@ -4,8 +4,7 @@ Man pages and completion follow from the click commands of both programs.
 """
 
 from collections.abc import Iterator
-from importlib.metadata import Distribution, distribution
-from importlib.util import find_spec
+from importlib.metadata import Distribution, distributions
 from pathlib import Path, PurePath
 from typing import Final
 
@@ -40,7 +39,7 @@ _FILES: Final = {
     ),
 }
 
-_EXTRAS: Final = frozenset({"gui", "uvloop"})
+_EXTRAS: Final = frozenset({"nats", "uvloop"})
 """The extras of this project that the packages include."""
 _LGPL: Final = tuple(Path("/usr/share/common-licenses") / name for name in ("LGPL-3", "GPL-3"))
 """The licence of Qt. Its wheels do not include the text, but Debian has it."""
@@ -97,15 +96,15 @@ def licences() -> str:
 def bundled_distributions() -> dict[str, Distribution]:
     """Return the direct and indirect dependencies of this project by name.
 
-    If Qt is not installed, those of the window are left out.
+    Those that are not installed are left out, like Qt in the archive for servers.
     """
     found: dict[str, Distribution] = {}
-    pending = [("helios-desktop", _EXTRAS if find_spec("PySide6") else _EXTRAS - {"gui"})]
+    pending = [("helios-desktop", _EXTRAS)]
     while pending:
         required_name, extras = pending.pop()
         name = canonicalize_name(required_name)
-        if name not in found:
-            found[name] = distribution(name)
+        if name not in found and (installed := next(iter(distributions(name=name)), None)):
+            found[name] = installed
             pending += _requirements(found[name], extras)
     del found["helios-desktop"]
     return found

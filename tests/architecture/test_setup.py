@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.programs import skip_unless_ci
+from tests.programs import missing, skip_unless_ci, skipped_line
 
 ROOT = Path(__file__).parents[2]
 
@@ -43,12 +43,34 @@ def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version
     assert f"3.11 to 3.14; found Python {version}" in done.stderr
 
 
-def test_the_lock_is_by_hash_and_names_no_index() -> None:
-    lock = (ROOT / "requirements.lock").read_text()
+@pytest.mark.parametrize("name", ["requirements.lock", "packaging/app.lock", "packaging/tools.lock"])
+def test_the_lock_is_by_hash_and_names_no_index(name: str) -> None:
+    lock = (ROOT / name).read_text()
     pins = re.findall(r"^[A-Za-z0-9._-]+==\S+", lock, re.MULTILINE)
-    assert len(pins) > 40
+    assert len(pins) > 5
     assert lock.count("--hash=sha256:") >= len(pins)
     assert not re.search(r"https?://|index|find-links|file:", lock)
+
+
+def test_servers_get_all_packages_of_the_app_except_qt() -> None:
+    def packages(lock: str) -> set[str]:
+        return set(lock.replace("\\\n", "").splitlines())
+
+    lock = ROOT / "packaging" / "app.lock"
+    kept = packages(subprocess.check_output(["sed", "-f", lock.with_name("without-qt.sed"), lock], text=True))
+    assert kept < packages(lock.read_text())
+    removed = {line.partition("==")[0] for line in packages(lock.read_text()) - kept}
+    assert removed == {"pyqtgraph", "pyside6-essentials", "qasync", "shiboken6"}
+
+
+def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PATH", str(tmp_path))
+    (tmp_path / "dnf").touch(0o755)
+    assert skipped_line(["Skipped: this machine has no IPv6"]) == ""
+    assert skipped_line([missing("jq", "ssh"), missing("etcd"), missing("jq")]) == (
+        "Skipped the tests that need etcd, jq, ssh. "
+        "To get them: make etcd && sudo dnf install --assumeyes jq openssh-clients"
+    )
 
 
 def test_the_lock_leaves_out_the_qt_that_aborts_on_python_3_11() -> None:

@@ -38,7 +38,7 @@ async def test_all_checks_run_in_order_and_have_names(machine: Machine, monkeypa
 @pytest.mark.parametrize(
     ("facts", "step", "outcome", "word"),
     [
-        (QtFacts(missing="PySide6"), DiagnosticStep.QT, Outcome.NOTE, "pip install '.[gui]'"),
+        (QtFacts(missing="PySide6"), DiagnosticStep.QT, Outcome.NOTE, "pipx install ."),
         (QtFacts(libraries={"libdbus-1.so.3": "libdbus-1-3"}), DiagnosticStep.QT, Outcome.NOTE, "libdbus-1-3"),
         (QtFacts(failure="no plugin"), DiagnosticStep.QT, Outcome.FAILED, "QT_QPA_PLATFORM"),
         (QtFacts(missing="PySide6"), DiagnosticStep.DRAWING, Outcome.SKIPPED, ""),
@@ -89,6 +89,7 @@ async def test_missing_package_is_named(machine: Machine) -> None:
 def test_versions_has_the_packages_of_this_program() -> None:
     here = versions()
     assert not here.missing
+    assert not any("qt" in name or "side" in name or name == "qasync" for name in here.needed), "servers lack them"
     assert {"aiohttp", "pyside6-essentials"} <= {name.lower() for name in here.packages}
     assert "pytest" not in here.packages
 

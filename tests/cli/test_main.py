@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from helios_desktop.cli import main
-from helios_desktop.cli.commands import export, window
+from helios_desktop.cli.commands import export
 from helios_desktop.cli.commands.changes import ChangesOptions
 from helios_desktop.cli.commands.check import CheckCommandOptions
 from helios_desktop.cli.commands.export import ExportOptions
@@ -92,7 +92,6 @@ def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.StartOpt
     """Return a function that runs a line, and returns how the window would start."""
     starts: list[desktop.StartOptions] = []
     monkeypatch.setenv("QT_QPA_PLATFORM", "offscreen")
-    monkeypatch.setattr(window, "_check_system_libraries", lambda: None)
 
     def open_window(start: desktop.StartOptions) -> int:
         starts.append(start)

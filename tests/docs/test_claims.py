@@ -42,4 +42,4 @@ def test_install_by_name_is_found(text: str) -> None:
 
 
 def test_install_from_a_path_is_allowed() -> None:
-    assert not installs_by_name("pip install '.[gui]'; pip install 'helios_desktop-0.1.0-py3-none-any.whl[gui]'")
+    assert not installs_by_name("pip install '.[nats]'; pip install 'helios_desktop-0.1.0-py3-none-any.whl[nats]'")

@@ -5,7 +5,6 @@ Commands that open a window are only parsed here. `tests/e2e` runs them.
 
 import re
 import shlex
-import shutil
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -21,6 +20,7 @@ from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.cli.command_line import parse, run
 from tests.core.sources.etcd.logs.real_logs import real_lines
 from tests.e2e.conftest import own_gateway
+from tests.programs import needs
 
 __all__ = ["own_gateway"]  # a fixture
 
@@ -117,7 +117,7 @@ def test_helios_gateway_commands_in_the_docs_work(
     assert "ada" in capsys.readouterr().out
 
 
-@pytest.mark.skipif(not (shutil.which("curl") and shutil.which("jq")), reason="curl or jq is not installed here")
+@needs("curl", "jq")
 def test_curl_commands_in_the_docs_work(own_gateway: str) -> None:
     (block,) = (block for block in blocks() if "curl" in block)
     script = block.replace("localhost:8080", own_gateway.removeprefix("http://"))

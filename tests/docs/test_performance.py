@@ -12,7 +12,7 @@ import pytest
 
 from tests.docs import performance
 from tests.e2e.etcd.cluster import ETCD
-from tests.programs import skip_unless_ci
+from tests.programs import missing, skip_unless_ci
 from tests.tools.benchmarks import __main__ as bench
 from tests.tools.benchmarks import clusters, logs, results
 from tests.tools.benchmarks.figure import Figure, Peer
@@ -107,11 +107,11 @@ def test_page_explains_the_measurement_of_each_row() -> None:
 @pytest.mark.parametrize("row", bench.MEASURES)
 def test_benchmark_runs_at_a_tiny_size(row: int) -> None:
     if bench.MEASURES[row].__module__ == clusters.__name__ and not ETCD:
-        skip_unless_ci("etcd is missing: run `make etcd`, or set HELIOS_ETCD to the folder that contains it")
+        skip_unless_ci(missing("etcd"))
     if bench.MEASURES[row] is clusters.measure_one and not clusters.PROMETHEUS:
-        skip_unless_ci("Prometheus is missing: run `make prometheus`, or set HELIOS_PROMETHEUS to its folder")
+        skip_unless_ci(missing("Prometheus"))
     if bench.MEASURES[row] is logs.measure and not logs.JQ:
-        pytest.skip("jq is missing")
+        pytest.skip(missing("jq"))
     # A thread of its own, because some run an event loop, and pytest-asyncio owns that of this thread.
     with ThreadPoolExecutor(1) as thread:
         figures = thread.submit(bench.MEASURES[row], True).result()

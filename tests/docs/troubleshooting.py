@@ -94,7 +94,7 @@ helios-desktop doctor
 
 | message | what to do |
 |---|---|
-| Cannot load Qt | run the command that the message names: it installs what is missing |
+| The window needs system libraries | run the command that the message names: it installs what is missing |
 | There is no display | specify a cluster for [the terminal view](terminal.md), or use `--screenshot FILE` |
 | No keyring is available | install and unlock one, or sign in again at each start |
 | less than 1 GB free | free some space: until then, nothing is recorded |

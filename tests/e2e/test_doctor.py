@@ -6,6 +6,7 @@ import sys
 from pathlib import Path
 
 from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
+from tests.programs import needs_qt
 
 FAILING = """
 import sys
@@ -23,6 +24,7 @@ LOG = ".local/state/helios-desktop/helios-desktop.log"
 KILLED = FAILING.replace('raise LookupError("hunter2")', "import ctypes; ctypes.string_at(0)")
 
 
+@needs_qt
 def test_doctor_works_without_qt_and_without_a_display(tmp_path: Path) -> None:
     code, out, err = run(["-c", WITHOUT_QT, "doctor", "--json"], {}, tmp_path)
     steps = {record["step"]: record["outcome"] for record in map(json.loads, out.splitlines())}

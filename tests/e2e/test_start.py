@@ -6,6 +6,8 @@ import sys
 
 import pytest
 
+from tests.programs import needs_qt
+
 VERSION = """
 import sys
 from helios_desktop.__main__ import main
@@ -47,6 +49,7 @@ def test_version_option_loads_no_large_modules() -> None:
     assert loaded == "[]"
 
 
+@needs_qt
 def test_window_and_commands_load_the_http_client_only_when_they_need_it() -> None:
     loaded, _end = run(MODULES)
     assert loaded == "[]"

@@ -7,17 +7,12 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import given_time
+from tests.programs import needs_qt
 
 WITHOUT_QT = """
 import sys
 
-class NoQt:
-    def find_spec(self, name, path=None, target=None):
-        if name.partition(".")[0] in {"PySide6", "shiboken6", "qasync", "pyqtgraph"}:
-            raise ModuleNotFoundError(f"No module named {name!r}", name=name)
-        return None
-
-sys.meta_path.insert(0, NoQt())
+sys.modules |= dict.fromkeys(["PySide6", "shiboken6", "qasync", "pyqtgraph"])
 from helios_desktop.cli.main import main
 sys.exit(main(sys.argv[1:]))
 """
@@ -46,10 +41,10 @@ def test_commands_work_without_qt(tmp_path: Path) -> None:
     assert "Leader" in out
 
 
-def test_window_without_qt_names_the_missing_extra(tmp_path: Path) -> None:
-    code, _, err = run(["-c", WITHOUT_QT, "--demo"], {"DISPLAY": ":99"}, tmp_path)
+def test_window_without_qt_says_how_to_get_it(tmp_path: Path) -> None:
+    code, _, err = run(["-c", WITHOUT_QT], {"DISPLAY": ":99"}, tmp_path)
     assert code == 1
-    assert "pip install '.[gui]'" in err
+    assert "pipx install ." in err
 
 
 def test_cluster_without_qt_is_shown_in_the_terminal(tmp_path: Path) -> None:
@@ -65,19 +60,31 @@ import sys
 from helios_desktop.core.system import system_libraries
 system_libraries._can_load = lambda library: library != sys.argv[1]
 from helios_desktop.cli.main import main
-sys.exit(main(["--demo"]))
+sys.exit(main(sys.argv[2:]))
 """
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="elsewhere Qt needs no system libraries")
 @pytest.mark.parametrize(
-    ("library", "package"), [("libdbus-1.so.3", "libdbus-1-3"), ("libxcb-icccm.so.4", "libxcb-icccm4")]
+    ("display", "library", "package"),
+    [
+        ("DISPLAY", "libxcb-icccm.so.4", "libxcb-icccm4"),
+        ("WAYLAND_DISPLAY", "libwayland-cursor.so.0", "libwayland-cursor0"),
+    ],
 )
-def test_window_names_the_missing_system_library(tmp_path: Path, library: str, package: str) -> None:
-    code, _, err = run(["-c", WITH_LIBRARIES, library], {"DISPLAY": ":99"}, tmp_path)
+def test_window_names_the_missing_system_library(tmp_path: Path, display: str, library: str, package: str) -> None:
+    code, _, err = run(["-c", WITH_LIBRARIES, library], {display: ":99", "PATH": ""}, tmp_path)
     assert (code, err.count("\n")) == (1, 1)
     assert f"missing: {library}." in err
-    assert err.endswith(f"apt-get install --no-install-recommends {package}\n")
+    assert f"apt-get install --yes --no-install-recommends {package} " in err
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="elsewhere Qt needs no system libraries")
+def test_cluster_without_a_system_library_is_shown_in_the_terminal(tmp_path: Path) -> None:
+    program = ["-c", WITH_LIBRARIES, "libGL.so.1", "http://127.0.0.1:1", "--user", "ada"]
+    _, _, err = run(program, {"DISPLAY": ":99"}, tmp_path)
+    assert "missing: libGL.so.1." in err
+    assert "no terminal to ask for" in err
 
 
 @pytest.mark.skipif(sys.platform in ("win32", "darwin"), reason="these always have a display")
@@ -102,6 +109,7 @@ def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: P
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11")
+@needs_qt
 def test_unreachable_x_server_is_an_error_and_not_a_crash(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITH_LIBRARIES, ""], {"DISPLAY": ":32123"}, tmp_path)
     assert (code, err.count("\n")) == (1, 1)
@@ -152,6 +160,7 @@ def test_demo_without_display_and_terminal_prints_the_overview_and_ends(tmp_path
     assert "pong" not in out
 
 
+@needs_qt
 def test_screenshot_needs_no_display(tmp_path: Path) -> None:
     picture = tmp_path / "window.png"
     program = ["-m", "helios_desktop", "--demo", "--screenshot", str(picture), "--after", "2", "--size", "1000x700"]
@@ -180,11 +189,13 @@ main([])
 """
 
 
+@needs_qt
 def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
     assert (code, out) == (0, "['Inter']\n")
 
 
+@needs_qt
 def test_unwritable_screenshot_is_an_error(tmp_path: Path) -> None:
     program = ["-m", "helios_desktop", "--demo", "--screenshot", "/proc/window.png", "--after", "1"]
     code, _, err = run(program, {}, tmp_path)

@@ -11,6 +11,7 @@ import pytest
 
 from helios_packaging import documents
 from helios_packaging.documents import DESKTOP, GATEWAY, commands
+from tests.programs import missing
 
 TYPED = [
     (f"{DESKTOP} ta", "tail"),
@@ -59,7 +60,7 @@ def folder(tmp_path: Path) -> Path:
 
 def shell(name: str, folder: Path, script: str, *arguments: str) -> list[str]:
     """Run a script and return its output lines. Skip the test if the shell is not installed."""
-    program = shutil.which(name) or pytest.skip(f"{name} is not installed")
+    program = shutil.which(name) or pytest.skip(missing(name))
     environment = os.environ | {"PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"}
     process = subprocess.run(
         [program, "-c", script, *arguments], cwd=folder, env=environment, capture_output=True, text=True, timeout=180

@@ -16,6 +16,7 @@ import pytest
 from helios_desktop.core.journal.schema import APPLICATION_ID
 from helios_packaging.__main__ import metainfo
 from tests.cli.command_line import parse
+from tests.programs import missing
 
 ROOT = Path(__file__).parents[2]
 LINUX = ROOT / "packaging" / "linux"
@@ -64,7 +65,7 @@ def read_xml(text: str) -> ET.Element:
 
 def tool(name: str) -> str:
     """Return the path of a program. Skip the test if it is not installed."""
-    return shutil.which(name) or pytest.skip(f"{name} is not installed")
+    return shutil.which(name) or pytest.skip(missing(name))
 
 
 def check_succeeds(*command: str | Path) -> None:
@@ -108,10 +109,10 @@ def test_packages_use_the_tested_dependency_versions() -> None:
     def pins(lock: Path) -> set[str]:
         return set(re.findall(r"^\S+==[^\s;]+", lock.read_text(), re.MULTILINE))
 
-    tested, shipped = pins(ROOT / "requirements.lock"), pins(ROOT / "packaging" / "requirements.lock")
+    tested, locks = pins(ROOT / "requirements.lock"), ROOT / "packaging"
     only_to_build = {"altgraph", "macholib", "nfpm", "pefile", "pyinstaller", "pyinstaller-hooks-contrib", "setuptools"}
-    assert {pin.partition("==")[0] for pin in shipped - tested} <= only_to_build
-    assert "://" not in (ROOT / "packaging" / "requirements.lock").read_text()
+    assert pins(locks / "app.lock") < tested
+    assert {pin.partition("==")[0] for pin in pins(locks / "tools.lock") - tested} <= only_to_build
 
 
 def test_desktop_entry_is_valid() -> None:

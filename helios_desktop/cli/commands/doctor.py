@@ -8,7 +8,6 @@ import click
 import msgspec
 
 from helios_desktop.cli import options as shared
-from helios_desktop.cli.commands.window import has_display
 from helios_desktop.cli.diagnostics import (
     PROBE_OPTION,
     DiagnosticStep,
@@ -30,6 +29,7 @@ from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.monitor.notifications import channel_name, send_test
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.system.log_file import log_path
+from helios_desktop.core.system.system_libraries import has_display
 
 _DIAGNOSTIC_NAME_WIDTH: Final = max(len(diagnostic_name(step)) for step in DiagnosticStep)
 

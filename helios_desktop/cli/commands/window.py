@@ -9,6 +9,7 @@ import time
 from collections.abc import Coroutine, Iterable
 from contextlib import nullcontext
 from dataclasses import replace
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,7 +22,13 @@ from helios_desktop.cli.file_arguments import recording_of_logs
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.system.system_libraries import install_command, missing_libraries
+from helios_desktop.core.system.system_libraries import (
+    HOW_TO_GET_QT,
+    has_display,
+    install_command,
+    missing_libraries,
+    qt_platform,
+)
 from helios_desktop.core.system.version import PROGRAM, version_line
 
 WITHOUT_TERMINAL_S: Final = 30.0
@@ -90,7 +97,7 @@ def open_window(
 ) -> int | Coroutine[Any, Any, int]:
     """Run the window and return the exit code, or return the coroutine that shows `source` in the terminal instead.
 
-    or_terminal: without a display, stop after `WITHOUT_TERMINAL_S` if there is no terminal either
+    or_terminal: without a window, stop after `WITHOUT_TERMINAL_S` if there is no terminal either
 
     Raises `CommandError`, `ResolveError` and `click.UsageError`.
     """
@@ -101,24 +108,23 @@ def open_window(
     # The other commands print what happens from now on, and need no past.
     source = replace(source, demo=replace(source.demo, has_past=True))
     is_offscreen = screenshot is not None
+    for_s = WITHOUT_TERMINAL_S if or_terminal else None
     if not is_offscreen and not has_display():
-        return _without_display(source, WITHOUT_TERMINAL_S if or_terminal else None)
+        return _without_display(source, for_s)
     if is_offscreen:
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
-    try:
-        # Qt is optional, and takes a while to load.
-        from helios_desktop.qt.app import desktop  # noqa: PLC0415 - see above
-        from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - see above
-    except ImportError as error:
-        if isinstance(error, ModuleNotFoundError) and (source.cluster.name or _has_files(source)) and not is_offscreen:
-            # A server that is reached with `ssh -X` has a display, but often no Qt.
-            return _show_in_terminal(source, None)
-        raise CommandError(ExitCode.FAILURE, _why_no_qt(error)) from None
-    _check_system_libraries()
-    if not _can_connect_to_x11():
-        display = os.environ.get("DISPLAY", "")
-        sentence = f"Cannot connect to the display {display}. Check that it is running, or use “{PROGRAM} tail”."
-        raise CommandError(ExitCode.FAILURE, sentence)
+    can_use_terminal = source.is_given and not is_offscreen
+    if find_spec("PySide6") is None and can_use_terminal:
+        # A server that is reached with `ssh -X` has a display, but often no Qt.
+        return _show_in_terminal(source, for_s)
+    if problem := _why_no_window():
+        if not can_use_terminal:
+            raise CommandError(ExitCode.FAILURE, problem)
+        click.echo(f"{PROGRAM}: {problem}", err=True)
+        return _show_in_terminal(source, for_s)
+    from helios_desktop.qt.app import desktop  # noqa: PLC0415 - Qt can be missing, and takes a while to load
+    from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
+
     start = desktop.StartOptions(
         OpenRequest(source.cluster, source.demo, source.recording, source.link, source.logs),
         source.resolve,
@@ -188,38 +194,29 @@ def _has_terminal() -> bool:
     return is_interactive(sys.stdin, sys.stderr) and sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
 
 
-def _why_no_qt(error: ImportError) -> str:
-    """Return the sentence for the user. Raises `CommandError` if the cause is a missing system library."""
-    if not isinstance(error, ModuleNotFoundError):
-        _check_system_libraries()
-        install = "pip install --force-reinstall '.[gui]'"
-        return f"Cannot load Qt: {error}. To reinstall it, run in the project's folder: {install}"
-    if getattr(sys, "frozen", False):
-        return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
-    install = "pip install '.[gui]'"
-    return f"The window needs the extra “gui” ({error.name} is missing). In the project's folder, run: {install}"
-
-
-def has_display() -> bool:
-    """Return whether a window can be shown."""
-    if sys.platform in ("win32", "darwin"):
-        return True
-    return any(os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"))
+def _why_no_window() -> str:
+    """Return why no window can be opened, and what helps; "" if one can. Qt would abort, or not name the cause."""
+    if find_spec("PySide6") is None:
+        if getattr(sys, "frozen", False):
+            return f"This package has no window. Specify a cluster to see it in this terminal: {PROGRAM} etcd"
+        return f"The window needs Qt, which is not installed. {HOW_TO_GET_QT}"
+    if missing := missing_libraries():
+        sentence = f"The window needs system libraries that are missing: {', '.join(missing)}."
+        return f"{sentence} To install them: {install_command(missing.values())}"
+    if not _can_connect_to_x11():
+        return f"Cannot connect to the display {os.environ.get('DISPLAY', '')}. Check that it is running."
+    try:
+        import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - only to see whether it can be loaded
+    except ImportError as error:
+        return f"Cannot load Qt: {error}. Reinstall Helios Desktop."
+    return ""
 
 
 def _can_connect_to_x11() -> bool:
-    """Return False if the window needs an X server and there is none. Qt would abort the process."""
-    platform = os.environ.get("QT_QPA_PLATFORM") or ("wayland" if os.environ.get("WAYLAND_DISPLAY") else "xcb")
-    if sys.platform != "linux" or not platform.startswith("xcb"):
+    """Return False if the window needs an X server and there is none."""
+    if sys.platform != "linux" or not qt_platform().startswith("xcb"):
         return True
     xcb = ctypes.CDLL("libxcb.so.1")
     xcb.xcb_connect.restype = ctypes.c_void_p
     # The connection stays open: an X server without any client may reset, and refuses connections meanwhile.
     return not xcb.xcb_connection_has_error(ctypes.c_void_p(xcb.xcb_connect(None, None)))
-
-
-def _check_system_libraries() -> None:
-    """Raise `CommandError` if a system library is missing. Qt would end the process without naming it."""
-    if missing := missing_libraries():
-        sentence = f"The window needs system libraries that are missing: {', '.join(missing)}."
-        raise CommandError(ExitCode.FAILURE, f"{sentence} On Debian or Ubuntu: {install_command(missing.values())}")

@@ -1,43 +1,82 @@
-"""The system libraries that Qt needs on Linux, for `packaging/make-venv.sh`, `doctor` and the start of the window."""
+"""The system libraries that Qt needs on Linux, and the command that installs packages on this system.
+
+`make` imports this file before it has installed anything, so it uses only the standard library.
+"""
 
 import ctypes
 import os
+import shutil
 import sys
 from collections.abc import Iterable
 from typing import Final
 
+HOW_TO_GET_QT: Final = "To get it, run “make demo” or “pipx install .” in the project's folder."
+_INSTALL: Final = {
+    "apt-get": ("apt-get update", "apt-get install --yes --no-install-recommends"),
+    "dnf": ("dnf install --assumeyes",),
+    "pacman": ("pacman --sync --needed --noconfirm",),
+}
+"""The commands of Debian and Ubuntu, of Fedora, and of Arch. The last of each takes the packages."""
 _ALWAYS: Final = {
-    "libglib-2.0.so.0": "libglib2.0-0",
-    "libGL.so.1": "libgl1",
-    "libEGL.so.1": "libegl1",
-    "libxkbcommon.so.0": "libxkbcommon0",
-    "libdbus-1.so.3": "libdbus-1-3",
-    "libfontconfig.so.1": "libfontconfig1",
+    "libglib-2.0.so.0": ("libglib2.0-0", "glib2", "glib2"),
+    "libGL.so.1": ("libgl1", "libglvnd-glx", "libglvnd"),
+    "libEGL.so.1": ("libegl1", "libglvnd-egl", "libglvnd"),
+    "libxkbcommon.so.0": ("libxkbcommon0", "libxkbcommon", "libxkbcommon"),
+    "libdbus-1.so.3": ("libdbus-1-3", "dbus-libs", "dbus"),
+    "libfontconfig.so.1": ("libfontconfig1", "fontconfig", "fontconfig"),
+    "libgssapi_krb5.so.2": ("libgssapi-krb5-2", "krb5-libs", "krb5"),
 }
-"""Debian package of each library that Qt needs even without a display."""
-_ON_X11: Final = {
-    "libxcb-cursor.so.0": "libxcb-cursor0",
-    "libxcb-icccm.so.4": "libxcb-icccm4",
-    "libxcb-keysyms.so.1": "libxcb-keysyms1",
-    "libxcb-shape.so.0": "libxcb-shape0",
-    "libxkbcommon-x11.so.0": "libxkbcommon-x11-0",
-    "libX11-xcb.so.1": "libx11-xcb1",
+"""The libraries that Qt needs even without a display, and their packages in the order of `_INSTALL`."""
+_BY_PLATFORM: Final = {
+    "xcb": {
+        "libxcb-cursor.so.0": ("libxcb-cursor0", "xcb-util-cursor", "xcb-util-cursor"),
+        "libxcb-icccm.so.4": ("libxcb-icccm4", "xcb-util-wm", "xcb-util-wm"),
+        "libxcb-keysyms.so.1": ("libxcb-keysyms1", "xcb-util-keysyms", "xcb-util-keysyms"),
+        "libxcb-shape.so.0": ("libxcb-shape0", "libxcb", "libxcb"),
+        "libxcb-util.so.1": ("libxcb-util1", "xcb-util", "xcb-util"),
+        "libxkbcommon-x11.so.0": ("libxkbcommon-x11-0", "libxkbcommon-x11", "libxkbcommon-x11"),
+        "libX11-xcb.so.1": ("libx11-xcb1", "libX11-xcb", "libx11"),
+    },
+    "wayland": {"libwayland-cursor.so.0": ("libwayland-cursor0", "libwayland-cursor", "wayland")},
 }
+
+
+def has_display() -> bool:
+    """Return whether a window can be shown."""
+    if sys.platform in ("win32", "darwin"):
+        return True
+    return any(os.environ.get(name) for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"))
+
+
+def qt_platform() -> str:
+    """Return the platform plugin that Qt chooses on Linux with the current environment."""
+    default = "wayland" if os.environ.get("WAYLAND_DISPLAY") else "xcb" if os.environ.get("DISPLAY") else "offscreen"
+    return os.environ.get("QT_QPA_PLATFORM") or default
 
 
 def missing_libraries() -> dict[str, str]:
-    """Return the missing libraries that Qt needs with the current environment, and the Debian package of each."""
+    """Return the missing libraries that Qt needs with the current environment, and the package of each."""
     if sys.platform != "linux":
         return {}
-    default = "wayland" if os.environ.get("WAYLAND_DISPLAY") else "xcb" if os.environ.get("DISPLAY") else "offscreen"
-    is_on_x11 = (os.environ.get("QT_QPA_PLATFORM") or default).startswith("xcb")
-    needed = _ALWAYS | _ON_X11 if is_on_x11 else _ALWAYS
-    return {library: package for library, package in needed.items() if not _can_load(library)}
+    needed = _ALWAYS | next((more for name, more in _BY_PLATFORM.items() if qt_platform().startswith(name)), {})
+    return {library: package_here(names) for library, names in needed.items() if not _can_load(library)}
 
 
-def install_command(packages: Iterable[str]) -> str:
-    """Return the command that installs these packages on Debian or Ubuntu."""
-    return f"sudo apt-get install --no-install-recommends {' '.join(packages)}"
+def package_manager() -> str | None:
+    """Return the package manager of this system, or None if it is none of the known ones."""
+    return next(filter(shutil.which, _INSTALL), None)
+
+
+def package_here(names: tuple[str, str, str]) -> str:
+    """Return the name of a package on this system, given those on Debian, Fedora and Arch. Debian's is the default."""
+    return dict(zip(_INSTALL, names, strict=True))[package_manager() or "apt-get"]
+
+
+def install_command(packages: Iterable[str], *, prefix: str = "sudo ") -> str:
+    """Return the shell command that installs these packages. On an unknown system, return Debian's and say so."""
+    manager = package_manager()
+    commands = " && ".join(prefix + command for command in _INSTALL[manager or "apt-get"])
+    return f"{commands} {' '.join(dict.fromkeys(packages))}{'' if manager else '  # on Debian or Ubuntu'}"
 
 
 def _can_load(library: str) -> bool:
@@ -46,7 +85,3 @@ def _can_load(library: str) -> bool:
     except OSError:
         return False
     return True
-
-
-if __name__ == "__main__":
-    print(*missing_libraries().values())

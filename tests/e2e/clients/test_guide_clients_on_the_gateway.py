@@ -8,7 +8,6 @@ import asyncio
 import fcntl
 import os
 import re
-import shutil
 import signal
 import socket
 import sys
@@ -29,6 +28,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 from tests.e2e.etcd.cluster import Cluster, until
 from tests.e2e.etcd.conftest import create_cluster, etcd_version
+from tests.programs import needs
 
 __all__ = ["create_cluster", "etcd_version"]
 
@@ -126,7 +126,7 @@ async def test_the_javascript_client_works_as_printed(serve_at: object, node: Pa
 
 
 @pytest.mark.usefixtures("port_8080")
-@pytest.mark.skipif(not (shutil.which("curl") and shutil.which("jq")), reason="the guide's script needs curl and jq")
+@needs("curl", "jq")
 async def test_the_bash_client_works_as_printed(serve_at: object, tmp_path: Path) -> None:
     shim = tmp_path / "websocat"
     shim.write_text(WEBSOCAT.format(python=sys.executable))

@@ -7,17 +7,17 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.etcd.cluster import ETCD, Certificates, Cluster, create_certificates
-from tests.programs import skip_unless_ci
+from tests.programs import missing, skip_unless_ci
 
 
 @pytest.fixture(scope="session")
 def etcd_version() -> str:
     """The version of etcd, for example `3.5.16`."""
     if not ETCD:
-        skip_unless_ci("etcd is missing: run `make etcd`, or set HELIOS_ETCD to the folder that contains it")
+        skip_unless_ci(missing("etcd"))
     version = subprocess.run([ETCD, "--version"], capture_output=True, check=True, text=True).stdout.split()[2]
     if version.startswith("3.4."):
-        skip_unless_ci(f"etcd {version} is too old: run `make etcd`, or set HELIOS_ETCD to the folder of a newer one")
+        skip_unless_ci(missing("etcd"))
     return version
 
 

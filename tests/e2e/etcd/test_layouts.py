@@ -5,18 +5,19 @@ import subprocess
 import pytest
 
 from tests.e2e.etcd.layouts import ETCDCTL, LAYOUTS, UNSHARE, Layout, run
-from tests.programs import skip_unless_ci
+from tests.programs import missing, needs, skip_unless_ci
 
 
 @pytest.fixture(scope="module")
 def _can_build(etcd_version: str) -> None:
     if not ETCDCTL:
-        skip_unless_ci("etcdctl is missing: run `make etcd`, or put it beside etcd")
+        skip_unless_ci(missing("etcd"))
     trial = " ".join((*UNSHARE, "sh -c 'ip link set lo up && mount -t tmpfs trial /tmp'"))
     if subprocess.run(["sh", "-c", trial], capture_output=True, check=False).returncode:
-        pytest.skip("this needs Linux with user namespaces, util-linux and iproute2")
+        pytest.skip("this needs Linux with user namespaces")
 
 
+@needs("ip", "unshare")
 @pytest.mark.usefixtures("_can_build")
 @pytest.mark.parametrize("layout", [one for one in LAYOUTS if one.is_quick], ids=lambda one: one.name)
 def test_local_cluster_is_found(layout: Layout) -> None:

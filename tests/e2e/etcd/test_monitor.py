@@ -22,6 +22,7 @@ from helios_desktop.core.sources.tls import Tls
 from tests.e2e.etcd.cluster import Certificates, Cluster, EtcdError, EtcdMember, until
 from tests.e2e.etcd.logs import was_right
 from tests.e2e.etcd.network import DROPPED
+from tests.programs import missing
 from tests.tools.truth.actual import UNKNOWN
 from tests.tools.truth.run import statements as all_statements
 
@@ -243,6 +244,8 @@ async def slow_disk(member: EtcdMember, delay_s: float) -> None:
     """Make each write to the disk slower. Skip the test if this system does not allow that."""
     try:
         await member.slow_disk(delay_s)
+    except FileNotFoundError:
+        pytest.skip(missing("strace"))
     except OSError as error:
         pytest.skip(f"a slow disk needs strace, which must be allowed to attach to a process: {error}")
 

@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.etcd.conftest import create_cluster, etcd_version
 from tests.e2e.nats.gateways import NATS_SERVER
-from tests.programs import skip_unless_ci
+from tests.programs import missing, skip_unless_ci
 
 __all__ = ["create_cluster", "etcd_version"]
 
@@ -12,4 +12,4 @@ __all__ = ["create_cluster", "etcd_version"]
 @pytest.fixture(autouse=True)
 def _nats() -> None:
     if not NATS_SERVER:
-        skip_unless_ci("nats-server is missing: run `make nats`, or set HELIOS_NATS to the folder that contains it")
+        skip_unless_ci(missing("NATS"))

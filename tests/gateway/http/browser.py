@@ -13,7 +13,7 @@ from typing import Any, Final
 
 import aiohttp
 
-from tests.programs import skip_unless_ci
+from tests.programs import missing, skip_unless_ci
 
 _OPTIONS: Final = (
     "--headless",
@@ -30,7 +30,7 @@ _OPTIONS: Final = (
 def find_chromium() -> str:
     """Return the path of the browser. Without one, the test is skipped, except in CI."""
     paths = filter(None, map(shutil.which, ("chromium", "chromium-browser", "google-chrome")))
-    return next(paths, None) or skip_unless_ci("Chromium is not installed")
+    return next(paths, None) or skip_unless_ci(missing("chromium"))
 
 
 class Page:

@@ -20,7 +20,7 @@ from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.metrics.prometheus import Exposition
 from helios_gateway.metrics.verdicts import DESCRIPTIONS
 from helios_gateway.readiness import Check, ClusterReadiness
-from tests.programs import skip_unless_ci
+from tests.programs import missing, skip_unless_ci
 
 ROOT: Final = Path(__file__).parents[3]
 SHIPPED: Final = ROOT / "packaging" / "prometheus"
@@ -55,7 +55,7 @@ def values(readiness: ClusterReadiness) -> dict[str, float]:
 def promtool(*arguments: str | Path, text: str = "") -> None:
     program = shutil.which("promtool", path=os.environ.get("HELIOS_PROMETHEUS") or None)
     if program is None:
-        skip_unless_ci("promtool is missing: run `make prometheus`, or set HELIOS_PROMETHEUS to its folder")
+        skip_unless_ci(missing("Prometheus"))
     done = subprocess.run([program, *arguments], input=text, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
 

@@ -10,6 +10,7 @@ import pytest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
+from tests.programs import missing
 from tests.qt.recordings import Until
 
 pytest.importorskip("jeepney", reason="D-Bus is of Linux")
@@ -18,7 +19,7 @@ from helios_desktop.qt.alerts.notification_service import NotificationService, n
 from tests.qt.notification_daemon import DBUS_DAEMON, notification_daemon, session_bus
 
 ICON = Path("/usr/share/icons/helios.svg")
-needs_bus = pytest.mark.skipif(DBUS_DAEMON is None, reason="there is no dbus-daemon here")
+needs_bus = pytest.mark.skipif(DBUS_DAEMON is None, reason=missing("dbus-daemon"))
 LOST = Notice("prod-eu: No leader", "<b>node1</b> & others", "critical", "dialog-error")
 
 

@@ -17,7 +17,7 @@ from typing import Final
 import pytest
 
 from helios_desktop.core.sources.source import Question
-from tests.programs import skip_unless_ci
+from tests.programs import ROOT_RIGHTS, missing, skip_unless_ci
 
 PASSWORD: Final = "it's $ecret \\n"
 """Of the user `admin`, and the passphrase of the key `locked`."""
@@ -104,10 +104,12 @@ class Laptop:
     """The user's configuration, which `ssh` on the PATH reads. The alias `Prod` stands for the node `cp1`."""
 
     def __init__(self, folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-        if missing := [name for name in (_SSHD, "ssh", "sudo", "openssl", "unshare") if not shutil.which(name)]:
-            skip_unless_ci(f"needs {', '.join(missing)}: install openssh-server, openssh-client, sudo and openssl")
+        if absent := [
+            Path(name).name for name in (_SSHD, "ssh", "sudo", "openssl", "unshare") if not shutil.which(name)
+        ]:
+            skip_unless_ci(missing(*absent, ROOT_RIGHTS) if os.geteuid() else missing(*absent))
         if subprocess.run(["unshare", "-m", "true"], check=False, capture_output=True).returncode:
-            skip_unless_ci("needs root, to give sshd and sudo a mount namespace")
+            skip_unless_ci(missing(ROOT_RIGHTS))  # to give sshd and sudo a mount namespace
         self.folder = folder
         self._public_keys = _make_key(folder / "key") + _make_key(folder / "locked", PASSWORD)
         (folder / "known_hosts").touch()

@@ -1,0 +1,58 @@
+"""`python -m helios_packaging.system_check PURPOSE`: check the system for `make`, before it downloads anything.
+
+As root, it installs what is missing. Otherwise it names all of it in one command. It prints `qt` if Qt can run, and
+fails if PURPOSE cannot do without what is missing. It uses only the standard library.
+"""
+
+import os
+import subprocess
+import sys
+from importlib import invalidate_caches
+from importlib.util import find_spec
+
+from helios_desktop.core.system.system_libraries import has_display, install_command, missing_libraries, package_manager
+
+LOG = "build/setup.log"
+
+
+def main(purpose: str) -> str | None:
+    """Check the system for `server`, `demo`, `test` or `package`. Return the error, or None."""
+    if platform := {"test": "offscreen", "package": "xcb"}.get(purpose):
+        os.environ["QT_QPA_PLATFORM"] = platform
+    wants_qt = purpose != "server" and has_display()
+
+    def missing() -> tuple[list[str], list[str]]:
+        invalidate_caches()
+        # Only Debian and Ubuntu put this module into a package of its own.
+        venv = [] if find_spec("ensurepip") else [f"python3.{sys.version_info.minor}-venv"]
+        return venv, [*missing_libraries().values()] if wants_qt else []
+
+    venv, qt = missing()
+    is_root = sys.platform == "linux" and os.geteuid() == 0
+    if (venv or qt) and is_root and package_manager():
+        _install(venv + qt)
+        venv, qt = missing()
+    command = install_command(venv + qt, prefix="" if is_root else "sudo ")
+    # PyInstaller only warns about libraries that it cannot find, and the window of the packages would not start.
+    if venv or (qt and purpose == "package"):
+        return f"System packages are missing. Install them, then run make again:\n  {command}"
+    if qt and purpose == "demo":
+        _say(f"Qt's system libraries are missing, so the demo runs in this terminal. For the window:\n  {command}")
+    if wants_qt and not qt:
+        sys.stdout.write("qt\n")
+    return None
+
+
+def _install(packages: list[str]) -> None:
+    _say(f"Installing system packages: {' '.join(dict.fromkeys(packages))} …")
+    command = f"export DEBIAN_FRONTEND=noninteractive; ({install_command(packages, prefix='')}) >>{LOG} 2>&1 </dev/null"
+    if subprocess.call(command, shell=True):  # noqa: S602 - all its words are our own
+        _say(f"They could not be installed (details in {LOG}).")
+
+
+def _say(text: str) -> None:
+    sys.stderr.write(f"{text}\n")
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]))
