@@ -169,9 +169,9 @@ def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Chan
             until_ns = max(fault.until_ns, fault.since_ns + _MOMENT_NS)
             yield _Change(until_ns, _Order.ENDS, member, None, Conclusion(ends=True, number=number))
     # An outage needs a tick at its end while it is still a condition.
-    for outage in history.outages:
-        if outage.ended_ns is not None:
-            yield _Change(max(outage.ended_ns), _Order.STATE, writers.default, None, Conclusion())
+    for logged in history.outages:
+        if logged.ended_ns is not None:
+            yield _Change(max(logged.ended_ns), _Order.STATE, writers.default, None, Conclusion())
 
 
 def _severity(fault: LoggedFault, outage: Outage | None) -> Severity:
