@@ -50,7 +50,8 @@ def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFau
         for stay in one.old.last_stays:
             log, timers = past.timelines[stay.member].log, past.timers(stay.member)
             # By then a leader has stepped down, and after as long again its last followers have given it up.
-            due_ns = began_ns + (2 if stay.member == stay.leader else 4) * timers.longest_ns + NS
+            is_leader = stay.member == stay.leader
+            due_ns = began_ns + (2 * timers.longest_ns + DELAY_NS if is_leader else 4 * timers.longest_ns + NS)
             woke_ns = log.next_written_ns(began_ns + NS)
             is_silent = woke_ns is not None and due_ns < woke_ns <= stay.until_ns and stay.since_ns < began_ns
             is_voter = stay.member in past.config(stay.member, began_ns).voters

@@ -2,7 +2,7 @@
 
 `identities` finds out who wrote what, and `clocks` corrects the times. `timelines` reads each member's log alone, and
 `reigns` lays them side by side. The outages follow in `successions`, and the faults in `_faults`.
-`signs` and `alarms` add what single lines show.
+`signs` and `alarms` add what single lines show, and `requests` the harm that none of these explains.
 """
 
 from collections.abc import Iterator, Sequence
@@ -21,13 +21,13 @@ from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMem
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, Span, identify, merge_spans
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.reigns import ClusterPast, FaultTimes
+from helios_desktop.core.sources.etcd.logs.requests import SLOWNESS, request_faults, request_remarks
 from helios_desktop.core.sources.etcd.logs.signs import MemberLines, find_signs
 from helios_desktop.core.sources.etcd.logs.stops import ProcessEnd, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, find_successions
 from helios_desktop.core.sources.etcd.logs.timelines import Run, Timeline
 from helios_desktop.core.sources.etcd.logs.upkeep import data_faults, election_faults, membership_faults, restart_faults
 
-_SLOWNESS: Final = frozenset({"slow_disk", "disk_hangs", "overload", "long_compaction"})
 _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
 
 
@@ -67,13 +67,15 @@ def _history(cluster: ClusterLogs) -> LogHistory:
         faults.append(fault)
         outages.append(outage)
     faults += unexplained_faults(past, faults, outages)
+    faults = list(_without_symptoms(faults))
+    faults += request_faults(members, faults, outages, steps)
     return LogHistory(
         cluster_id=cluster.cluster_id,
         members=tuple(_members(cluster)),
         steps=tuple(sorted(steps, key=lambda step: step.at_ns)),
-        faults=tuple(sorted(_without_symptoms(faults), key=lambda fault: fault.since_ns)),
+        faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)),
         outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
-        remarks=tuple(cluster.remarks),
+        remarks=(*cluster.remarks, *request_remarks(members)),
     )
 
 
@@ -83,7 +85,7 @@ def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
     failing = FaultTimes(one for one in faults if one.is_lost and one.cause not in {"stopped", "frozen", *_CUT_OFF})
     for fault in faults:
         since_ns, until_ns = fault.since_ns, fault.until_ns
-        if fault.cause in _SLOWNESS:
+        if fault.cause in SLOWNESS:
             # Whatever a process did when it froze takes that long, too.
             ends = (since_ns, until_ns or max(line.at_ns for line in fault.lines))
             is_symptom = any(

@@ -31,7 +31,7 @@ Lines = Sequence[LogLine]
 _MINUTE_NS: Final = 60 * NS
 _PAUSE_NS: Final = 10 * NS
 """What is logged all the time while it lasts is over after such a pause."""
-_SLOW_APPLY: Final = "apply request took too long"
+SLOW_APPLY: Final = "apply request took too long"
 _HUNG_NS: Final = 5 * NS
 _LATE_COUNT: Final = 10
 _LATE_NS: Final = NS // 10
@@ -82,7 +82,7 @@ class MemberLines:
         return LoggedFault(
             cause,
             (self.name,),
-            min(map(_began_ns, lines)),
+            min(map(start_of_ns, lines)),
             last_ns if self.end_ns - last_ns >= pause_ns else None,
             text,
             tuple(shown.values()),
@@ -121,26 +121,31 @@ def _overlaps(fault: LoggedFault, others: Iterable[LoggedFault]) -> bool:
     return 2 * shared_ns > end_ns - fault.since_ns
 
 
-def _took_ns(line: LogLine) -> int:
+def time_taken_ns(line: LogLine) -> int:
+    """Return the duration in a line; 0 if it has none."""
     fields = line.fields
-    return duration_ns(fields.get("took") or fields.get("time spent") or fields.get("exceeded-duration"))
+    return duration_ns(
+        fields.get("took") or fields.get("time spent") or fields.get("exceeded-duration") or fields.get("timeout")
+    )
 
 
-def _began_ns(line: LogLine) -> int:
-    return min(line.first_ns, line.at_ns - _took_ns(line))
+def start_of_ns(line: LogLine) -> int:
+    """Return the start of what a line reports."""
+    return min(line.first_ns, line.at_ns - time_taken_ns(line))
 
 
 def _length_ns(burst: Lines) -> int:
-    return burst[-1].last_ns - _began_ns(burst[0])
+    return burst[-1].last_ns - start_of_ns(burst[0])
 
 
-def _bursts(lines: Iterable[LogLine], pause_ns: int) -> list[list[LogLine]]:
+def in_bursts(lines: Iterable[LogLine], pause_ns: int) -> list[list[LogLine]]:
+    """Return the lines in groups, between which there is a longer pause."""
     bursts: list[list[LogLine]] = []
     for merged in lines:
         # In a very long log, one line stands for those of minutes or hours. If they were rare, they were no burst.
         is_sparse = merged.last_ns - merged.first_ns > pause_ns * (merged.count - 1)
         line = replace(merged, count=1, span_ns=None) if is_sparse else merged
-        if not bursts or _began_ns(line) - bursts[-1][-1].last_ns > pause_ns:
+        if not bursts or start_of_ns(line) - bursts[-1][-1].last_ns > pause_ns:
             bursts.append([])
         bursts[-1].append(line)
     return bursts
@@ -150,7 +155,8 @@ def _count_per_minute(line: LogLine) -> int:
     return max(1, line.count * _MINUTE_NS // max(_MINUTE_NS, line.last_ns - line.first_ns))
 
 
-def _between(lines: Lines, since_ns: int, until_ns: int) -> Lines:
+def lines_between(lines: Lines, since_ns: int, until_ns: int) -> Lines:
+    """Return the lines of that time, with both ends."""
     at = attrgetter("at_ns")
     return lines[bisect_left(lines, since_ns, key=at) : bisect_right(lines, until_ns, key=at)]
 
@@ -198,12 +204,12 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
 
 
 def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[LoggedFault]:
-    for burst in _bursts(member.saying("slow fdatasync"), 3 * _PAUSE_NS):
-        worst, count = max(burst, key=_took_ns), sum(line.count for line in burst)
-        took_ns, began_ns = _took_ns(worst), _began_ns(worst)
+    for burst in in_bursts(member.saying("slow fdatasync"), 3 * _PAUSE_NS):
+        worst, count = max(burst, key=time_taken_ns), sum(line.count for line in burst)
+        took_ns, began_ns = time_taken_ns(worst), start_of_ns(worst)
         took, value = duration_text(took_ns), took_ns / 1e6
         # A process that is frozen during a sync logs the same, but nothing meanwhile.
-        has_run = bool(_between(member.lines, began_ns + NS // 2, worst.at_ns - NS // 2))
+        has_run = bool(lines_between(member.lines, began_ns + NS // 2, worst.at_ns - NS // 2))
         has_election = bisect_left(elections, began_ns) < bisect_right(elections, worst.at_ns + NS)
         if has_run and took_ns >= _HUNG_NS and count <= 2:
             text = f"{member.name} waits {took} for one write to its disk."
@@ -224,11 +230,11 @@ def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[Logge
 
 
 def _late_heartbeats(member: MemberLines) -> Iterator[LoggedFault]:
-    late = [line for line in member.saying("leader failed to send out heartbeat") if _took_ns(line) >= _LATE_NS]
-    for burst in _bursts(late, _PAUSE_NS // 2):
+    late = [line for line in member.saying("leader failed to send out heartbeat") if time_taken_ns(line) >= _LATE_NS]
+    for burst in in_bursts(late, _PAUSE_NS // 2):
         if sum(line.count for line in burst) >= _LATE_COUNT and _length_ns(burst) >= _PAUSE_NS // 2:
-            worst = max(burst, key=_took_ns)
-            delay = duration_text(_took_ns(worst))
+            worst = max(burst, key=time_taken_ns)
+            delay = duration_text(time_taken_ns(worst))
             text = f"{member.name} sends heartbeats up to {delay} late. A lack of CPU time would look the same."
             detail = f"heartbeats {delay} late"
             yield member.fault("slow_disk", burst, text, worst=worst, is_probable=True, detail=detail)
@@ -252,12 +258,12 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
         return _number(line, "response size")
 
     def total(lines: Lines) -> int:
-        stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != _SLOW_APPLY)
-        return max(stats, sum(size(line) for line in lines if line.msg == _SLOW_APPLY))
+        stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != SLOW_APPLY)
+        return max(stats, sum(size(line) for line in lines if line.msg == SLOW_APPLY))
 
-    large = [line for line in member.saying("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
-    for burst in _bursts(large, 3 * _PAUSE_NS):
-        if all(total(_between(burst, line.at_ns, line.at_ns + _MINUTE_NS)) < _LARGE_READS_BYTES for line in burst):
+    large = [line for line in member.saying("request stats", SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
+    for burst in in_bursts(large, 3 * _PAUSE_NS):
+        if all(total(lines_between(burst, line.at_ns, line.at_ns + _MINUTE_NS)) < _LARGE_READS_BYTES for line in burst):
             continue
         worst = max(burst, key=lambda line: ("remote" in line.fields, size(line)))
         client, key = str(worst.fields.get("remote", "")).rpartition(":")[0], worst.fields.get("key")
@@ -271,43 +277,47 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
 
 def _long_compactions(member: MemberLines) -> Iterator[LoggedFault]:
     """A compaction pauses between its steps, so its duration alone shows no harm."""
-    slow = member.saying(_SLOW_APPLY)
+    slow = member.saying(SLOW_APPLY)
     for line in member.saying("finished scheduled compaction"):
-        took_ns, began_ns = _took_ns(line), _began_ns(line)
+        took_ns, began_ns = time_taken_ns(line), start_of_ns(line)
         if took_ns < _LONG_COMPACTION_NS:
             continue
-        during, before = (_between(slow, end_ns - took_ns, end_ns) for end_ns in (line.at_ns, began_ns))
-        if sum(map(_took_ns, during)) >= max(took_ns // 4, 3 * sum(map(_took_ns, before))):
-            worst = max(during, key=_took_ns)
-            took, delay = duration_text(took_ns), duration_text(_took_ns(worst))
+        during, before = (lines_between(slow, end_ns - took_ns, end_ns) for end_ns in (line.at_ns, began_ns))
+        if sum(map(time_taken_ns, during)) >= max(took_ns // 4, 3 * sum(map(time_taken_ns, before))):
+            worst = max(during, key=time_taken_ns)
+            took, delay = duration_text(took_ns), duration_text(time_taken_ns(worst))
             text = f"A compaction on {member.name} takes {took}, and requests wait for up to {delay} meanwhile."
             yield LoggedFault("long_compaction", (member.name,), began_ns, line.at_ns, text, (line, worst), detail=took)
 
 
 def _slow_writes(member: MemberLines) -> Iterator[LoggedFault]:
     """Writes are applied one after the other. If the slow ones alone take most of the time, the others queue up."""
-    writes = [line for line in member.saying(_SLOW_APPLY) if not line.fields.get("prefix")]
-    for burst in _bursts(writes, 2 * NS):
+    writes = [line for line in member.saying(SLOW_APPLY) if not line.fields.get("prefix")]
+    for burst in in_bursts(writes, 2 * NS):
         length_ns = _length_ns(burst)
         limits_ns = (duration_ns(line.fields.get("expected-duration")) * (line.count - 1) for line in burst)
-        if len(burst) > 2 and length_ns >= _PAUSE_NS and sum(map(_took_ns, burst)) + sum(limits_ns) >= length_ns // 2:
-            worst = max(burst, key=_took_ns)
-            took = duration_text(_took_ns(worst))
+        if (
+            len(burst) > 2
+            and length_ns >= _PAUSE_NS
+            and sum(map(time_taken_ns, burst)) + sum(limits_ns) >= length_ns // 2
+        ):
+            worst = max(burst, key=time_taken_ns)
+            took = duration_text(time_taken_ns(worst))
             text = f"{member.name} needs most of its time for slow writes, of up to {took}."
             # A write that returns little has little to do, so it has waited for the disk.
-            costly_ns = sum(_took_ns(line) for line in burst if _number(line, "response size") >= _COSTLY_BYTES)
-            cause = "overload" if 2 * costly_ns > sum(map(_took_ns, burst)) else "slow_disk"
+            costly_ns = sum(time_taken_ns(line) for line in burst if _number(line, "response size") >= _COSTLY_BYTES)
+            cause = "overload" if 2 * costly_ns > sum(map(time_taken_ns, burst)) else "slow_disk"
             yield member.fault(cause, burst, text, worst=worst, is_probable=True, detail=f"writes of {took}")
 
 
 def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
     failed = [line for line in member.lines if "too many open files" in f"{line.msg} {line.fields.get('error')}"]
-    for burst in _bursts(failed, _MINUTE_NS):
+    for burst in in_bursts(failed, _MINUTE_NS):
         text = f"{member.name} cannot open files or accept connections: it has reached its limit of open files."
         yield member.fault("open_files", burst, text, detail="limit reached")
     counts = member.saying("80% of file descriptors")
     full = [line for line in counts if _number(line, "used") >= _number(line, "limit") - _RESERVED_FILES]
-    for burst in _bursts(full, _FILES_PERIOD_NS):
+    for burst in in_bursts(full, _FILES_PERIOD_NS):
         used, limit = (count_text(_number(burst[0], field)) for field in ("used", "limit"))
         text = f"{member.name} has {used} of {limit} files open, and accepts no more clients."
         yield member.fault("open_files", burst, text, pause_ns=_FILES_PERIOD_NS, detail="new clients have to wait")
@@ -315,7 +325,7 @@ def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
 
 def _rejected_clients(member: MemberLines) -> Iterator[LoggedFault]:
     lines = [line for line in member.saying("rejected connection") if _EXPIRED.search(str(line.fields.get("error")))]
-    for burst in _bursts(lines, _RETRY_NS):
+    for burst in in_bursts(lines, _RETRY_NS):
         detail = members_text(sorted({str(line.fields.get("remote-addr")).rpartition(":")[0] for line in burst}))
         text = f"{member.name} rejects connections from {detail}, because their certificate has expired."
         yield member.fault("rejected_clients", burst, text, pause_ns=_RETRY_NS, detail=detail)
@@ -330,7 +340,7 @@ def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, st
             by_name.setdefault(names[str(peer)], []).append(line)
     for name, lines in by_name.items():
         peer_lines = MemberLines(name, sorted(lines, key=lambda line: line.at_ns), max(one.end_ns for one in members))
-        for burst in _bursts(peer_lines.lines, _MINUTE_NS):
+        for burst in in_bursts(peer_lines.lines, _MINUTE_NS):
             yield peer_lines.fault(
                 "certificate", burst, f"The peer certificate of {name} has expired.", detail="expired"
             )
