@@ -13,12 +13,13 @@ from dataclasses import replace
 from typing import Final
 
 from helios_desktop.core.model.messages import MAX_MEMBERS
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.front import sample_members, through_front
-from helios_desktop.core.sources.etcd.responses import Member, MemberList, sender_of
+from helios_desktop.core.sources.etcd.responses import Member, MemberList, StatusResponse, sender_of
 from helios_desktop.core.sources.etcd.route import Route
 from helios_desktop.core.sources.etcd.routes import open_route
 from helios_desktop.core.sources.failures import CallError
@@ -29,6 +30,11 @@ RETRY_S: Final = 30.0
 """How often the addresses of a member are tried while none of them leads to it."""
 _MAX_ADDRESSES: Final = 4
 """Of one member."""
+FOLLOWER_LIST_POLLS: Final = 4
+"""If a follower seems to have applied only writes, its member list is read at every fourth status.
+
+It does not read its revision and its index at the same instant, so a write can hide a change of the members.
+"""
 
 _log = logging.getLogger(__name__)
 
@@ -132,3 +138,16 @@ class MemberFinder:
                 self.seen |= await sample_members(client)
             finally:
                 await client.close()
+
+
+def may_list_differ(before: StatusResponse | None, status: StatusResponse, polls: int) -> bool:
+    """Return whether the member list can have changed since an earlier status, `polls` statuses ago.
+
+    Each change of the members is an entry in the Raft log, and one that does not raise the revision.
+    """
+    if before is None:
+        return True
+    entries = int(status.raft_applied_index) - int(before.raft_applied_index)
+    writes = int(status.header.revision) - int(before.header.revision)
+    is_due = status.role is not Role.FOLLOWER or polls >= FOLLOWER_LIST_POLLS
+    return entries != 0 and (entries != writes or is_due)

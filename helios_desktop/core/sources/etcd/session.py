@@ -26,16 +26,17 @@ from helios_desktop.core.model.observation import (
     ToolAccess,
     connection_observation,
 )
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.certificate_watch import CertificateWatch
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_desktop.core.sources.etcd.data_hash import hash_data
 from helios_desktop.core.sources.etcd.etcdctl import with_login
 from helios_desktop.core.sources.etcd.front import list_of_seen, member_behind, read_from
 from helios_desktop.core.sources.etcd.log_end import LOG_END
 from helios_desktop.core.sources.etcd.log_watch import LogWatch
-from helios_desktop.core.sources.etcd.members import MemberFinder
+from helios_desktop.core.sources.etcd.members import MemberFinder, may_list_differ
 from helios_desktop.core.sources.etcd.metrics import Metrics, scrape_of
 from helios_desktop.core.sources.etcd.responses import (
     CERTIFICATE,
@@ -60,16 +61,6 @@ from helios_desktop.core.system.tasks import run_until_first_end
 
 METRICS_OFFSET_NS: Final = NS // 20
 """The metrics are read after the status, which would otherwise wait for them."""
-FOLLOWER_LIST_POLLS: Final = 4
-"""If a follower seems to have applied only writes, its member list is read at every fourth status.
-
-It does not read its revision and its index at the same instant, so a write can hide a change of the members.
-"""
-CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
-RETRY_CERTIFICATE_NS: Final = 60 * NS
-EXPIRED_CERTIFICATE_PERIOD_NS: Final = 4 * NS
-"""An expired certificate is critical, so its renewal must be noticed soon."""
-DATA_HASH_TIMEOUT_S: Final = 600.0
 PROBE_AFTER_S: Final = 1.0
 """If a status takes longer, a handshake is tried meanwhile."""
 PROBE_TIMEOUT_S: Final = 1.5
@@ -141,7 +132,7 @@ class EtcdSession:
         """When a request for metrics last got a response, even if it was not observed."""
         self._next_metrics_ns = 0
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
-        self._next_certificate_ns = 0
+        self._certificate = CertificateWatch(self._name, self._now_ns)
         self._connect_ms: float | None = None
         self._measured_ns = 0
         self._link: _Link | None = None
@@ -182,21 +173,8 @@ class EtcdSession:
         return int(_parsed_status(await self._live_client().read(Call.STATUS)).header.revision)
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
-        """Observe the hash of all data at a revision, or at the latest one if that has been compacted.
-
-        The member reads its whole database for that. Raises `CallError`.
-        """
-        client = self._live_client().with_own_connection()
-        try:
-            text = await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S, revision=revision)
-        except CallError as error:
-            if not revision or "has been compacted" not in error.failure.detail:
-                raise
-            # Before etcd 3.6, this is the only way to hash a database that was compacted at its latest revision.
-            revision, text = 0, await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S)
-        finally:
-            await client.close()
-        self._observe(DATA_HASH, f'{{"revision":{revision},"comparison":{comparison},"response":{text}}}')
+        """Observe the result of `hash_data`. Raises `CallError`."""
+        self._observe(DATA_HASH, await hash_data(self._live_client(), revision, comparison))
 
     def _live_client(self) -> EtcdClient:
         if self._link is None or self._phase is not Phase.LIVE:
@@ -305,8 +283,8 @@ class EtcdSession:
         is_slow = took_ms > SLOW_MS + 2 * (self._connect_ms or 0)
         if is_slow and self._now_ns() - self._measured_ns > MEASURE_PERIOD_NS:
             await self._probe(link)
-        if self._now_ns() >= self._next_certificate_ns and not self._is_behind_front:
-            await self._read_certificate(link)
+        if not self._is_behind_front:
+            self._observe(CERTIFICATE, await self._certificate.read_if_due(link.route))
 
     async def _confirm_earlier_member(self, link: _Link) -> None:
         """Raise `CallError` unless the metrics name the member that had this address. Nothing else needs no login."""
@@ -401,27 +379,10 @@ class EtcdSession:
             self._metrics, self._metrics_ns = response.metrics, self._responded_ns
             self._observe(METRICS, msgspec.json.encode(scrape).decode())
 
-    async def _read_certificate(self, link: _Link) -> None:
-        now_ns = self._now_ns()
-        try:
-            expires_s = await link.route.read_certificate_expiry()
-        except CallError as error:
-            _log.info("%s: no certificate (%s)", self._name, error)
-            self._next_certificate_ns = now_ns + RETRY_CERTIFICATE_NS
-            return
-        if expires_s is None:
-            self._next_certificate_ns = now_ns + CERTIFICATE_PERIOD_NS
-        elif expires_s * NS < now_ns:
-            self._next_certificate_ns = now_ns + EXPIRED_CERTIFICATE_PERIOD_NS
-        else:
-            # It may be renewed just before it expires.
-            self._next_certificate_ns = min(now_ns + CERTIFICATE_PERIOD_NS, max(now_ns + NS, (expires_s - 2) * NS))
-        if expires_s:
-            self._observe(CERTIFICATE, str(expires_s))
-
     async def _read_first_members(self, link: _Link, status: StatusResponse | None) -> str:
         """Return the member list at the beginning of a connection, and find out whether the address is a front."""
-        self._members_text, self._next_certificate_ns, self._next_metrics_ns = None, 0, 0
+        self._members_text, self._next_metrics_ns = None, 0
+        self._certificate.make_due()
         self._search_pause_ns = FIRST_SEARCH_PAUSE_NS
         members = await self._read_members(link, status)
         if status is None or self._is_behind_front or link.finder.is_own_address(self._members, self._member_id):
@@ -437,7 +398,8 @@ class EtcdSession:
         if status is not None and status.is_learner:
             return ""  # it refuses this call
         self._unlisted_polls += 1
-        if self._members_text is not None and (status is None or not self._may_list_differ(status)):
+        is_due = status is not None and may_list_differ(self._listed_at, status, self._unlisted_polls)
+        if self._members_text is not None and not is_due:
             return ""
         try:
             text, _took_ms = await self._call(link, Call.MEMBER_LIST, PROBE_TIMEOUT_S)
@@ -456,16 +418,6 @@ class EtcdSession:
         is_new = members != self._members_text
         self._members_text = members
         return text if is_new else ""
-
-    def _may_list_differ(self, status: StatusResponse) -> bool:
-        """Each change of the members is an entry in the Raft log, and one that does not raise the revision."""
-        before = self._listed_at
-        if before is None:
-            return True
-        entries = int(status.raft_applied_index) - int(before.raft_applied_index)
-        writes = int(status.header.revision) - int(before.header.revision)
-        is_due = status.role is not Role.FOLLOWER or self._unlisted_polls >= FOLLOWER_LIST_POLLS
-        return entries != 0 and (entries != writes or is_due)
 
     async def _find_members(self, link: _Link) -> None:
         """Pass on the addresses of the members. Return when the session should move to the member's own address."""
