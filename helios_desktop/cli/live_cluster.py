@@ -164,7 +164,7 @@ class Watch:
         if not first_connection.is_established:
             if first_connection.failure is not None:
                 self.stop(_failed(first_connection.failure))
-            elif first_connection.outage is not None and known_outage is None:
+            elif first_connection.outage is not None and first_connection.outage is not known_outage:
                 others = ", also the members that were found earlier" if self._monitor.knows_members else ""
                 self._report(f"{first_connection.outage.sentence} Still trying{others}.")
         elif not was_established:

@@ -2,11 +2,12 @@
 
 from collections.abc import Iterator, Sequence
 from importlib import import_module
+from itertools import takewhile
 from typing import Final
 
 from helios_desktop.core.cluster import rules
 from helios_desktop.core.cluster.health import Finding
-from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Scope, Step
+from helios_desktop.core.cluster.rule import ON_HOST, SETTINGS, Graph, Rule, Scope, Step
 from helios_desktop.core.sources.etcd.reader import CAPABILITIES
 
 HEAD: Final = """\
@@ -50,7 +51,7 @@ MIXIN_ALERTS: Final = {
 }
 """Each with a remark, which it needs if no rule names it in `mixin_alerts`."""
 _WORDS: Final = {
-    **{name: name.upper() for name in ("host", "member_id", "other_id", "endpoint", "port")},
+    **{name: name.upper() for name in ("host", "member_id", "other_id", "endpoint", "port", *SETTINGS)},
     **CAPABILITIES.programs,
     "nodes": "MEMBER",
     "ends": "HOST and the other members",
@@ -89,13 +90,23 @@ def _section(rule: Rule) -> str:
         "",
         f"- **Reads** {rule.reads}." + f" Graphs: {graphs}." * bool(graphs),
         f"- **Fires:** {fires(rule)}",
-        f"- **Do:** {' '.join(_steps(rule.advice))}",
+        f"- **Do:** {' '.join(_steps(rule, 'advice'))}",
     ]
+    if rule.advice_without_quorum:
+        lines.append(f"- **Without a quorum:** {' '.join(_steps(rule, 'advice_without_quorum'))}")
     return "\n".join([*lines, ""])
 
 
-def _steps(steps: Sequence[Step]) -> Iterator[str]:
+def _steps(rule: Rule, field: str) -> Iterator[str]:
+    """Yield the steps. If an earlier rule ends with the same three or more, they are only referred to."""
+    steps: Sequence[Step] = getattr(rule, field)
+    earlier = list(takewhile(lambda other: other is not rule, rules.RULES.values()))
     for number, step in enumerate(steps, 1):
+        rest = tuple(steps[number - 1 :])
+        for other in earlier if len(rest) > 2 else ():
+            if tuple((those := getattr(other, field))[-len(rest) :]) == rest:
+                yield f"({number}) As for `{other.name}`, from its step {len(those) - len(rest) + 1} on."
+                return
         text, command = f"({number}) {step.what} {step.why}".rstrip(), step.command.removeprefix(ON_HOST)
         yield (f"{text} `{command}`" if command else text).format_map(_WORDS)
 

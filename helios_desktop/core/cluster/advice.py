@@ -11,11 +11,11 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.replication import HIGH_LAG
-from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, SETTINGS, Rule, Step
 from helios_desktop.core.cluster.rules import RULES, root_cause
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Incident, Votes
 from helios_desktop.core.model.report import Capabilities, Role
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
@@ -62,11 +62,12 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     arguments["other_id"] = shlex.quote(
         next(filter(_is_safe_argument, _successor_ids(state, nodes)), "OTHER_MEMBER_ID")
     )
+    arguments |= _settings(state, incident.cause, node)
     arguments["period"] = _period(incident.since_ns, over_ns)
     host = "" if _is_loopback(values["host"]) else arguments.get("host", "")
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
     words["pl"] = "s" * (len(nodes) > 1)
-    found = _templates(rule, incident, is_over=over_ns is not None)
+    found = _templates(rule, incident, state.health.votes, is_over=over_ns is not None)
     if over_ns is None and incident.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
     return [
@@ -79,11 +80,21 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     ]
 
 
-def _templates(rule: Rule, incident: Incident, *, is_over: bool) -> list[Step]:
+def _templates(rule: Rule, incident: Incident, votes: Votes | None, *, is_over: bool) -> list[Step]:
     kinds = (one.kind.partition(":")[2] for one in reversed(incident.clues) if one.cause == rule.name)
     advice = next((rule.advice_by_clue[kind] for kind in kinds if kind in rule.advice_by_clue), rule.advice)
+    if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
+        advice = rule.advice_without_quorum
     root = root_cause(rule.name, incident.clues)
     return [*(rule.review if is_over and rule.review is not None else advice), *((root and root.review) or ())]
+
+
+def _settings(state: ClusterState, cause: str, node: str) -> dict[str, str]:
+    """Return the `SETTINGS` of a member for a command, as far as the source has found them with the cause."""
+    conditions = (one for observer in state.observers.values() for one in observer.report.conditions)
+    known = next((one.settings for one in conditions if one.cause == cause and node in one.nodes), {})
+    values = {name: known.get(name, "") for name in SETTINGS}
+    return {name: shlex.quote(one) if _is_safe_argument(one) else name.upper() for name, one in values.items()}
 
 
 def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:

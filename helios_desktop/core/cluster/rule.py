@@ -22,6 +22,8 @@ from helios_desktop.core.model.report import MemberReport, ProvedCondition
 from helios_desktop.core.model.sentences import as_sentence, members_text
 
 ON_HOST: Final = "ssh {host} "
+SETTINGS: Final = ("data_dir", "peer_urls", "peer_address")
+"""Those of a member that a command can contain. One that is unknown stays in it as its name in capitals."""
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 
 
@@ -41,6 +43,7 @@ class Step(NamedTuple):
     A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
     one of them. `{period}` is the options of journalctl for the time of the incident, `{other_id}` the id of a healthy
     follower, `{port}` that of `{endpoint}`. After `ON_HOST`, a command runs on the member's machine.
+    It can also contain the `SETTINGS`.
     """
 
     what: str
@@ -103,6 +106,7 @@ class Rule:
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
     advice_by_clue: what to do instead of `advice`, by the suffix of the kind of the last of its clues that has an entry
+    advice_without_quorum: what to do instead if too few voters are left, so that the members cannot be changed
     topic:      conditions with the same one share an open incident, whose cause is that of the lowest rank
     leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
     doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
@@ -131,6 +135,7 @@ class Rule:
     advice: Sequence[Step]
     review: Sequence[Step] | None
     advice_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
+    advice_without_quorum: Sequence[Step] = ()
     topic: str = ""
     leads_to: Sequence[str] = ()
     doubt: str = ""

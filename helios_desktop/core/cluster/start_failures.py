@@ -1,30 +1,54 @@
 """What the rules have in common that say why a member cannot run. Only its log shows that, so its source finds them."""
 
+from itertools import takewhile
 from typing import Final
 
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 READ_LOG: Final = ON_HOST + "journalctl -u {unit} {period}"
-BACK_UP: Final = Step(
-    "Back up the data of a member that works.",
-    "If fewer than a quorum work, remove nothing: copy the data folders of all, and restore the newest backup.",
-    "{etcdctl} --endpoints=HEALTHY_MEMBER snapshot save backup.db",
-)
-REMOVE: Final = Step(
-    "Remove {node} from the cluster.",
-    "Replace one member at a time.",
-    "{etcdctl} --endpoints=HEALTHY_MEMBER member remove {member_id}",
+BACK_UP: Final = Step("Back up the data.", "Run etcdctl with a member that works.", "{etcdctl} snapshot save backup.db")
+_REMOVE: Final = Step(
+    "Copy the next steps, and remove {node} from the cluster.",
+    "If that fails, no quorum may be left. Then stop here, and bring back other members first.",
+    "{etcdctl} member remove {member_id}",
 )
 ADD_AGAIN: Final = (
     Step(
-        "Stop {node}, and move its data folder aside.",
-        "Keep it until the cluster is healthy.",
-        ON_HOST + "mv DATA_DIR/member DATA_DIR.old",
+        "On the machine of {node} only: stop it, and move its data aside, also a separate --wal-dir.",
+        "For a static pod, move its manifest away, and run only `mv`. Keep the data until the cluster is healthy.",
+        ON_HOST + "systemctl stop {unit} && mv -T {data_dir}/member {data_dir}/member.old",
     ),
     Step(
-        "Add it again, and start it with the settings that this prints.",
-        "It then gets all data from the leader.",
-        "{etcdctl} --endpoints=HEALTHY_MEMBER member add {node} --peer-urls=PEER_URL",
+        "Add it as a learner, and start it with the --initial-cluster and --initial-cluster-state that this prints.",
+        "A learner does not count for the quorum, so a start that fails does no harm.",
+        "{etcdctl} member add {node} --learner --peer-urls={peer_urls}",
+    ),
+    Step(
+        "Give it its vote back, with the ID that was printed.",
+        "This is refused until it has all data.",
+        "{etcdctl} member promote NEW_ID",
+    ),
+)
+REPLACE: Final = (BACK_UP, _REMOVE, *ADD_AGAIN)
+_RESTORE: Final = (
+    Step(
+        "Remove no member, and delete nothing.",
+        "Without a quorum, {node} cannot be replaced. Go on only if no quorum can be started with its own data.",
+    ),
+    Step(
+        "Save the data of a member that still runs.",
+        "If none does, use an intact member/snap/db with --skip-hash-check, or a backup. Later writes are lost.",
+        "{etcdctl} snapshot save backup.db",
+    ),
+    Step(
+        "Stop all members, and restore that file on each one, into a new folder.",
+        "The old folders stay as they are. Each member gets its own name and URL, and the same list of all.",
+        "{etcdutl} snapshot restore backup.db --data-dir={data_dir}.restored --name={node}"
+        " --initial-advertise-peer-urls={peer_urls} --initial-cluster=NAME=URL,NAME=URL,…",
+    ),
+    Step(
+        "Give the new folders the owner of the old ones, and start all members with them as --data-dir.",
+        "Then restart clients that watch or cache keys, such as Kubernetes' API servers.",
     ),
 )
 CHECK_DISK: Final = Step(
@@ -38,7 +62,9 @@ def cannot_run(name: str, label: str, reason: str, why: str, advice: tuple[Step,
     """Return the rule for one reason. It explains more than a crash loop or a stopped process, which follow from it.
 
     reason: a noun with its article, such as `a full disk`
+    advice: if it adds the member again, that needs a quorum, and a restore is advised without one
     """
+    own = takewhile(lambda step: step != BACK_UP, advice)
     return Rule(
         name=name,
         condition=lambda _facts: (),
@@ -51,5 +77,6 @@ def cannot_run(name: str, label: str, reason: str, why: str, advice: tuple[Step,
         begins="{nodes} failed",
         ends="{nodes} ran again",
         advice=advice,
+        advice_without_quorum=(*own, *_RESTORE) if BACK_UP in advice else (),
         review=(review,),
     )

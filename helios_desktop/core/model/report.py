@@ -358,6 +358,7 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     since_ns: when it began; None if that is unknown
     severity: NOTICE for a note, CRITICAL if writes are stopped or data may be lost
     detail:   what was measured, in a few words; value: the number in it
+    settings: those of its member that the advice needs, by the names in `rule.SETTINGS`
 
     Only with `Capabilities.has_hindsight`:
 
@@ -374,6 +375,7 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     severity: Severity = Severity.WARNING
     detail: str = ""
     value: float | None = None
+    settings: Mapping[str, str] = {}
     is_lost: bool = False
     outage: Outage | None = None
 

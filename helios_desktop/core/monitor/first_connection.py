@@ -126,7 +126,12 @@ class FirstConnection:
             failures = {name: self._failures[name] for name in state.observers if name in self._failures}
             failure = _combined(failures, state.server)
             if failure.is_outage:
-                self.outage = self.outage or failure
+                # The log of a member is read a little later. What it proves is news; another error is not.
+                reasons = {one.text for observer in state.observers.values() for one in observer.report.conditions}
+                if self.outage is None or any(
+                    one in failure.sentence and one not in self.outage.sentence for one in reasons
+                ):
+                    self.outage = failure
             else:
                 self.failure = failure
 
@@ -136,16 +141,16 @@ class FirstConnection:
         return _combined(errors, self._state.server) if errors else _no_connection()
 
     def _check_gateway(self, observer: ObserverState) -> None:
-        name = observer.name
+        name, proved = observer.name, " ".join(one.text for one in observer.report.conditions)
         if observer.phase in _FAILED_PHASES:
             explanation = explain(observer.cause, failure_detail(observer), observer.server)
             kind, sentence = failure_kind(observer.cause), str(explanation)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
                 kind, sentence = FailureKind.NO_STATUS, f"Connected, but no valid status received. {explanation}"
-            self._failures[name] = ConnectionFailure(kind, sentence, self._is_outage(observer))
+            self._failures[name] = ConnectionFailure(kind, proved or sentence, self._is_outage(observer))
         elif observer.is_down:
             sentence = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))
-            self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, sentence, is_outage=True)
+            self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, proved or sentence, is_outage=True)
         elif observer.phase in _CONNECTED_PHASES:
             connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
             if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:

@@ -284,10 +284,24 @@ async def hostile_member(lab: Lab) -> str:
     return f"{len(_HOSTILE)} hosts in client URLs and in peer URLs ran nothing; by hand, one runs on {ran_on()}"
 
 
+async def does_not_start(lab: Lab) -> str:
+    """`check` and `record` say why the only member that they know does not start."""
+    member = lab.members[0]
+    await member.kill()
+    with next(member.data.glob("member/wal/*.wal")).open("r+b") as wal:
+        wal.write(b"\xff" * 100)
+    member.start()
+    program, control = Program(lab, "ssh://n1"), lab.folder / "control.log"
+    await until("record names the WAL", lambda: "cannot read its WAL" in program.output(), program.output)
+    await _run(lab, "helios-desktop check ssh://n1")
+    assert "cannot read its WAL" in control.read_text(), control.read_text()
+    return "both name the damaged WAL"
+
+
 PROOFS: Final[dict[str, Callable[[Lab], Awaitable[str]]]] = {
     proof.__name__.replace("_", "-"): proof
     for proof in (
-        *(all_members, power_loss, killed_program, calm, etcd_down),
+        *(all_members, power_loss, killed_program, calm, etcd_down, does_not_start),
         *(advice, key_stays, cancelled_question, hostile_member),
     )
 }

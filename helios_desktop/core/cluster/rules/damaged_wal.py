@@ -1,12 +1,12 @@
 """The log of a member says that it cannot read its write-ahead log (WAL), or the snapshot file that belongs to it."""
 
-from helios_desktop.core.cluster.start_failures import ADD_AGAIN, BACK_UP, CHECK_DISK, REMOVE, cannot_run
+from helios_desktop.core.cluster.start_failures import CHECK_DISK, REPLACE, cannot_run
 
 RULE = cannot_run(
     "damaged_wal",
     "Damaged WAL",
     "a damaged WAL",
     why="{who} cannot read the entries and votes on {its} disk",
-    advice=(BACK_UP, REMOVE, *ADD_AGAIN, CHECK_DISK),
+    advice=(CHECK_DISK, *REPLACE),
     review=CHECK_DISK,
 )

@@ -1,7 +1,7 @@
 """The log of a member says that it lacks data which the cluster knows it had: its data folder is empty or old."""
 
 from helios_desktop.core.cluster.rule import ON_HOST, Step
-from helios_desktop.core.cluster.start_failures import ADD_AGAIN, BACK_UP, REMOVE, cannot_run
+from helios_desktop.core.cluster.start_failures import REPLACE, cannot_run
 
 RULE = cannot_run(
     "emptied_folder",
@@ -12,11 +12,9 @@ RULE = cannot_run(
         Step(
             "Check that the disk of {node} is mounted, and that --data-dir is right.",
             "If its data is still there, start it with that, and skip the other steps.",
-            ON_HOST + "findmnt -T DATA_DIR",
+            ON_HOST + "findmnt -T {data_dir}",
         ),
-        BACK_UP,
-        REMOVE,
-        *ADD_AGAIN,
+        *REPLACE,
     ),
     review=Step("Find out what emptied the data folder of {node},", "such as a volume that is not persistent."),
 )

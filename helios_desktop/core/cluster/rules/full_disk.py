@@ -3,20 +3,22 @@
 from helios_desktop.core.cluster.rule import ON_HOST, Step
 from helios_desktop.core.cluster.start_failures import cannot_run
 
+_SPACE = ON_HOST + "df -h --output {data_dir}"
+
 RULE = cannot_run(
     "full_disk",
     "Full disk",
     "a full disk",
     why="{who} {has} to write each entry to disk before confirming it",
     advice=(
-        Step("Find the full file system on {host}.", "It can also lack inodes.", ON_HOST + "df --output"),
+        Step("Check the file system of {node}.", "It can also lack inodes.", _SPACE),
         Step(
             "Enlarge it, or delete other files, such as logs and images.",
             "Delete nothing in the data folder: the member needs its WAL and snapshot files.",
         ),
-        Step("Start {nodes}.", command=ON_HOST + "systemctl start {unit}"),
+        Step("Start {nodes}.", "A static pod starts by itself.", ON_HOST + "systemctl start {unit}"),
     ),
     review=Step(
-        "Find out what filled the disk of {node}.", "It needs a file system of its own.", ON_HOST + "df --output"
+        "Find out what filled the disk of {node}.", "It needs a file system of its own.", ON_HOST + "df -h --output"
     ),
 )

@@ -3,7 +3,10 @@
 from helios_desktop.core.cluster.rule import ON_HOST, Step
 from helios_desktop.core.cluster.start_failures import cannot_run
 
-_SHOW = ON_HOST + "openssl x509 -noout -dates -issuer -ext subjectAltName -in PEER_CERT_FILE"
+_SHOW = (
+    ON_HOST + "openssl s_client -connect {peer_address} </dev/null 2>/dev/null"
+    " | openssl x509 -noout -dates -issuer -ext subjectAltName"
+)
 
 RULE = cannot_run(
     "rejected_certificate",
@@ -18,7 +21,8 @@ RULE = cannot_run(
         ),
         Step(
             "Check that all members trust the CA that issued it.",
-            command=ON_HOST + "openssl verify -CAfile PEER_CA_FILE PEER_CERT_FILE",
+            "Its options --peer-trusted-ca-file and --peer-cert-file name the files.",
+            ON_HOST + "openssl verify -CAfile PEER_CA_FILE PEER_CERT_FILE",
         ),
         Step(
             "Keep a copy of the old files, and renew the certificate that is wrong.",

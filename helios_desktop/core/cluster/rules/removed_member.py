@@ -3,7 +3,7 @@
 from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.cluster.start_failures import ADD_AGAIN, BACK_UP, cannot_run
 
-_LIST = "{etcdctl} --endpoints=HEALTHY_MEMBER member list -w table"
+_LIST = "{etcdctl} member list -w table"
 
 RULE = cannot_run(
     "removed_member",
@@ -13,7 +13,7 @@ RULE = cannot_run(
     advice=(
         Step(
             "Check whether {node} should be a member.",
-            "If not, only disable its service. If it is listed as unstarted, it has been added again already.",
+            "If not, only disable its service. If it is listed as unstarted, skip adding it.",
             _LIST,
         ),
         BACK_UP,

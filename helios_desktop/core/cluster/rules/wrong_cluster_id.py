@@ -1,7 +1,7 @@
 """The log of a member says that it has not joined since its start, and that its peers have another cluster ID."""
 
 from helios_desktop.core.cluster.rule import Step
-from helios_desktop.core.cluster.start_failures import ADD_AGAIN, BACK_UP, REMOVE, cannot_run
+from helios_desktop.core.cluster.start_failures import REPLACE, cannot_run
 
 RULE = cannot_run(
     "wrong_cluster_id",
@@ -11,12 +11,10 @@ RULE = cannot_run(
     advice=(
         Step(
             "Find out which members have the data that you need.",
-            "A restore or a start as a new cluster changes the ID. Go on only if {node} is the one that is wrong.",
-            "{etcdctl} --endpoints=MEMBER endpoint status -w fields",
+            "A restore or a start as a new cluster changes the ID. Go on only if the others have your keys.",
+            "{etcdctl} endpoint status -w table",
         ),
-        BACK_UP,
-        REMOVE,
-        *ADD_AGAIN,
+        *REPLACE,
     ),
     review=Step("Check that {node} is set to --initial-cluster-state=existing,", "so that it never begins a cluster."),
 )

@@ -7,12 +7,13 @@ from typing import Annotated, Final
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.observation import Cause, Observation
 from helios_desktop.core.model.report import MemberReport, ProvedCondition, safe_name
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.redaction import scrubbed
-from helios_desktop.core.sources.etcd.logs.starts import STARTING, find_failure, last_failure
+from helios_desktop.core.sources.etcd.logs.starts import SETTING_FIELDS, STARTING, find_failure, last_failure
 
 LOG_END: Final = "end of the log"
 """The source of the observation."""
@@ -40,7 +41,8 @@ def log_end_of(files: Iterable[LogFile], now_ns: int, name: str) -> LogEnd:
         return LogEnd()
     kept = list(failure.lines)
     if process[0].msg == STARTING:
-        kept.append(replace(process[0], fields={"name": process[0].fields.get("name", "")}))
+        fields = {one: process[0].fields.get(one, "") for one in ("name", *SETTING_FIELDS)}
+        kept.append(replace(process[0], fields=fields))
     if name and _name_in(kept) not in {"", scrubbed(name)}:
         return LogEnd()  # another member runs on the same machine, or the address is that of a tunnel
     lines = tuple(replace(line, number=0) for line in sorted(kept, key=lambda one: (one.at_ns, one.msg != STARTING)))
@@ -57,6 +59,15 @@ def _name_in(lines: Iterable[LogLine]) -> str:
     return ""
 
 
+def reason_in(end: LogEnd) -> str:
+    """Return a sentence about why the member does not start; "" if the lines do not show that."""
+    failure = find_failure(end.lines) if end.lines else None
+    if failure is None:
+        return ""
+    text = failure.text(safe_name(_name_in(end.lines) or "etcd"))
+    return f"{text} That was {age_text(end.age_s * NS)} ago." if end.age_s > _OLD_S else text
+
+
 def with_log_end(report: MemberReport, end: LogEnd, observation: Observation) -> MemberReport:
     """Return the report with the condition that the lines prove."""
     failure = find_failure(end.lines) if end.lines else None
@@ -71,5 +82,6 @@ def with_log_end(report: MemberReport, end: LogEnd, observation: Observation) ->
         since_ns=None if report.status is None else report.status.at_ns,
         is_probable=failure.is_probable or (report.status is None and end.age_s > _OLD_S),
         detail=failure.quote,
+        settings=failure.settings,
     )
     return replace(report, conditions=(condition,))

@@ -19,9 +19,9 @@ MAX_PAUSE_NS: Final = 600 * NS
 """The pause between two readings triples up to this."""
 _STEADY_NS: Final = 60 * NS
 """After a member has responded for this long, the pauses are short again. So they grow during a crash loop, too."""
-_MAX_AGE_S: Final = 7 * 86_400
 _CLOCK_MARGIN_S: Final = 2
-_MAX_BYTES: Final = 256_000
+LAST_WEEK: Final = LogRequest(7 * 86_400, 256_000)
+"""What is read of a member that has never responded."""
 
 _log = logging.getLogger(__name__)
 
@@ -79,8 +79,8 @@ class LogWatch:
     async def _read(self, route: Route) -> None:
         # What is older than the last status cannot be why the member does not run.
         status_ns = self._status_ns
-        age_s = _MAX_AGE_S if status_ns is None else max(0, self._now_ns() - status_ns) // NS + _CLOCK_MARGIN_S
-        log = await route.read_log(LogRequest(age_s, _MAX_BYTES))
+        age_s = LAST_WEEK.age_s if status_ns is None else max(0, self._now_ns() - status_ns) // NS + _CLOCK_MARGIN_S
+        log = await route.read_log(LAST_WEEK._replace(age_s=age_s))
         end = log_end_of(log.files, log.now_ns, self._name)
         text = msgspec.json.encode(end).decode()
         if text != self._text and status_ns == self._status_ns:

@@ -1,9 +1,13 @@
 """The steps of the connection check for `ssh://`. They have no time limit, since they can ask the user."""
 
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
+
+from msgspec.structs import replace
 
 from helios_desktop.core.sources.check_results import CheckStep, RunStep, Steps, Verdict, failed, note, ok
+from helios_desktop.core.sources.etcd.log_end import log_end_of, reason_in
+from helios_desktop.core.sources.etcd.log_watch import LAST_WEEK
 from helios_desktop.core.sources.etcd.ssh_route import SshRoute
 from helios_desktop.core.sources.failures import MEMBER, CallError, explain
 from helios_desktop.core.sources.source import Endpoint
@@ -27,7 +31,11 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         return ok("It works." if route.prepared_site().needs_sudo else "Not needed.")
 
     async def find_layout() -> Verdict:
-        found, port = route.prepared_site().distribution, f"etcd listens on {(await route.locate()).host_and_port}"
+        try:
+            address = await route.locate()
+        except CallError as error:
+            return await _with_reason(failed(error.failure, server=MEMBER), route)
+        found, port = route.prepared_site().distribution, f"etcd listens on {address.host_and_port}"
         if found is not None:
             return ok(f"{found.name}: {port}. The key {found.key_file} stays on the node.", found.name)
         if route.is_encrypted:
@@ -39,6 +47,16 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         yield [(step, _catching(run)) for step, run in steps.items()]
     finally:
         await route.close()
+
+
+async def _with_reason(verdict: Verdict, route: SshRoute) -> Verdict:
+    """Add why the member does not start, if its log shows that."""
+    with suppress(CallError):
+        log = await route.read_log(LAST_WEEK)
+        if reason := reason_in(log_end_of(log.files, log.now_ns, "")):
+            advice = "Watch this address with helios-desktop, which shows the steps to bring it back."
+            return replace(verdict, text=f"{verdict.text} {reason}", advice=advice)
+    return verdict
 
 
 def _catching(run: RunStep) -> RunStep:

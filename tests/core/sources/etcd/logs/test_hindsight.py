@@ -1,10 +1,9 @@
 """The history in real logs against what was done to the cluster."""
 
 import json
-from datetime import datetime, timedelta
-import json
 import random
 from collections import Counter
+from datetime import datetime, timedelta
 from itertools import groupby
 from typing import Final
 
