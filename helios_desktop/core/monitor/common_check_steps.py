@@ -16,6 +16,7 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import (
+    WAY_OUT_ADVICE,
     CheckOptions,
     CheckStep,
     Outcome,
@@ -40,6 +41,8 @@ from helios_desktop.core.system.tasks import in_background
 
 METRICS_WITHIN_S: Final = 6.0
 """They are read every two seconds, and several ports may have to be tried."""
+REASON_WITHIN_S: Final = 10.0
+"""The log is read after the second status that fails."""
 _FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
 
 
@@ -147,6 +150,12 @@ class SessionChecks:
         if observer is None:
             return _failed(Failure(Cause.TIMEOUT), address)
         report = observer.report
+        # A member that cannot join its cluster listens, but sends no status. Over SSH, its log says why.
+        may_have_reason = report.status is None and address.is_ssh and observer.phase is not Phase.REJECTED
+        within_s = min(REASON_WITHIN_S, self._status_s)
+        if may_have_reason and (found := await self._wait_for(lambda one: one.report.conditions, within_s)):
+            text = " ".join(one.text for one in found.report.conditions)
+            return Verdict(Outcome.FAILED, text, WAY_OUT_ADVICE, Cause.TIMEOUT)
         if report.status is None and report.timed_out is not None:
             text = f"The {observer.server} runs, but its status timed out."
             advice = "Check its disk, and whether it is being defragmented."

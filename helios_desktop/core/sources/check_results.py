@@ -11,6 +11,7 @@ from helios_desktop.core.sources.failures import SERVER, Failure, explain
 
 WATCH_S: Final = 6.0
 """Slightly more than a Helios gateway's status period."""
+WAY_OUT_ADVICE: Final = "Open this address in Helios Desktop, which shows the steps to bring the member back."
 STATUS_WITHIN_S: Final = 12.0
 """Two status periods of a gateway, and two seconds for the network."""
 

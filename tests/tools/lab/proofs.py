@@ -12,6 +12,7 @@ import sys
 import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
+from datetime import UTC, datetime
 from itertools import product
 from pathlib import Path
 from typing import Final
@@ -23,7 +24,7 @@ from helios_desktop.core.cluster.advice import steps
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
-from tests.tools.lab.cluster import Lab, Member
+from tests.tools.lab.cluster import Lab, Member, issue
 from tests.tools.lab.machines import LAYOUTS, PASSWORD, Machine, Server
 from tests.tools.lab.network import LAPTOP
 from tests.tools.lab.program import Program, memory_of, until
@@ -295,7 +296,14 @@ async def does_not_start(lab: Lab) -> str:
     await until("record names the WAL", lambda: "cannot read its WAL" in program.output(), program.output)
     await _run(lab, "helios-desktop check ssh://n1")
     assert "cannot read its WAL" in control.read_text(), control.read_text()
-    return "both name the damaged WAL"
+    member = lab.members[1]
+    await member.stop()
+    issue(lab.authority, f"{member}-peer", member.ip, datetime(2020, 1, 1, tzinfo=UTC))
+    member.start()
+    await asyncio.sleep(SETTLE_S + 10)  # until it has logged that it cannot join
+    await _run(lab, f"helios-desktop check ssh://{member}")
+    assert "fails at TLS" in control.read_text(), control.read_text()
+    return "both name a damaged WAL, and check also a rejected certificate"
 
 
 PROOFS: Final[dict[str, Callable[[Lab], Awaitable[str]]]] = {

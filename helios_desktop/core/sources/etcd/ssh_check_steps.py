@@ -5,7 +5,16 @@ from contextlib import asynccontextmanager, suppress
 
 from msgspec.structs import replace
 
-from helios_desktop.core.sources.check_results import CheckStep, RunStep, Steps, Verdict, failed, note, ok
+from helios_desktop.core.sources.check_results import (
+    WAY_OUT_ADVICE,
+    CheckStep,
+    RunStep,
+    Steps,
+    Verdict,
+    failed,
+    note,
+    ok,
+)
 from helios_desktop.core.sources.etcd.log_end import log_end_of, reason_in
 from helios_desktop.core.sources.etcd.log_watch import LAST_WEEK
 from helios_desktop.core.sources.etcd.ssh_route import SshRoute
@@ -54,8 +63,7 @@ async def _with_reason(verdict: Verdict, route: SshRoute) -> Verdict:
     with suppress(CallError):
         log = await route.read_log(LAST_WEEK)
         if reason := reason_in(log_end_of(log.files, log.now_ns, "")):
-            advice = "Watch this address with helios-desktop, which shows the steps to bring it back."
-            return replace(verdict, text=f"{verdict.text} {reason}", advice=advice)
+            return replace(verdict, text=f"{verdict.text} {reason}", advice=WAY_OUT_ADVICE)
     return verdict
 
 
