@@ -135,7 +135,7 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     if observer is None or not observer.capabilities.is_own_process:
         return ""
     if observer.cause is Cause.NO_RESPONSE:
-        return f"{node} takes part and accepts connections, but does not respond. It may be at its limit of open files."
+        return f"{node} does not respond to Helios Desktop. It may be starting, or at its limit of open files."
     is_first = observer.phase is Phase.CONNECTING and not observer.epoch
     is_due = is_first and evidence.now_ns - (observer.since_ns or 0) < _FIRST_STATUS_NS
     return f"Waiting for the first status of {node}." * is_due

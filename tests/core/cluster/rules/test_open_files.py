@@ -32,4 +32,4 @@ def test_cluster_is_not_called_healthy_while_a_member_without_metrics_serves_no_
     cluster.change("b", responds=True)  # to its peers
     cluster.run(6)
     assert cluster.state.health.level is Health.UNKNOWN
-    assert "may be at its limit of open files" in cluster.state.health.detail
+    assert "at its limit of open files" in cluster.state.health.detail
