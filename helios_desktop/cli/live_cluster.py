@@ -2,17 +2,20 @@
 
 import asyncio
 import random
+import sys
 import time
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager, nullcontext
+from contextlib import AsyncExitStack, asynccontextmanager, nullcontext
 from dataclasses import dataclass, replace
+from datetime import tzinfo
 from functools import partial
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandError, CommandResult, ExitCode, StopReason
-from helios_desktop.cli.output import Output, print_ending, print_message
+from helios_desktop.cli.output import Output, ProgressLine, print_ending, print_message
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config
+from helios_desktop.cli.time_options import past_ns
 from helios_desktop.core.cluster.role_history import unknown_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusters
@@ -22,7 +25,7 @@ from helios_desktop.core.export.meta import quality_lines
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.formatting import duration_text, size_text
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.topics import Topic
@@ -35,11 +38,15 @@ from helios_desktop.core.monitor.first_connection import (
     failure_detail,
     failure_kind,
 )
+from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import channels_of
+from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.registry import is_message
+from helios_desktop.core.sources.source import FilesError
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.terminal import escaped_line
 
 CLOSE_TIMEOUT_S: Final = 1.5
@@ -65,16 +72,23 @@ class LiveCluster:
 
 
 @asynccontextmanager
-async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncIterator[LiveCluster]:
+async def open_cluster(
+    source: GivenSource, *, notifies: bool = False, since: Instant | None = None, zone: tzinfo | None = None
+) -> AsyncIterator[LiveCluster]:
     """Yield the live cluster of the command line. Raises `ResolveError` and `CommandError`.
 
     notifies: send its alerts to the webhook and the command in the settings
+    since:    its monitor begins with the logs since then; `zone` is that of a time of day
     """
+    since_ns = None if since is None else past_ns(since, zone)
     settings = alert_settings(SettingsFile()) if notifies else None
     async with (
-        open_cluster_config(source) as config,
-        nullcontext() if settings is None else notifying(config, journal_folder(), lambda: settings) as alerting,
+        open_cluster_config(source) as given,
+        nullcontext() if settings is None else notifying(given, journal_folder(), lambda: settings) as alerting,
+        AsyncExitStack() as stack,
     ):
+        stack.push_async_callback((tasks := Tasks()).close)
+        config = given if since_ns is None else await _read_past(given, since_ns, tasks, sys.stderr)
         now_ns = make_clock()
 
         def make_monitor(recorder: Recorder | None) -> Monitor:
@@ -92,6 +106,23 @@ async def open_cluster(source: GivenSource, *, notifies: bool = False) -> AsyncI
             return monitor
 
         yield LiveCluster(config, now_ns, make_monitor)
+
+
+async def _read_past(config: ClusterConfig, since_ns: int, tasks: Tasks, err: TextIO) -> ClusterConfig:
+    """Return the configuration with its past, after printing the remarks about it. Raises `CommandError`."""
+    line = ProgressLine(err)
+    line.show(f"helios-desktop: connecting to {config.name}")
+    try:
+        config = await with_logged_past(
+            config, since_ns, tasks, lambda done, _total: line.show(f"helios-desktop: reading logs: {size_text(done)}")
+        )
+    except FilesError as error:
+        raise CommandError(ExitCode.FAILURE, str(error)) from None
+    finally:
+        line.clear()
+    for remark in config.remarks:
+        print_message(err, escaped_line(remark))
+    return config
 
 
 def alert_settings(file: SettingsFile) -> AlertSettings:
@@ -143,6 +174,7 @@ class Watch:
         Ctrl-C is a result, not an exception. Only a second Ctrl-C raises SystemExit.
         """
         loop = asyncio.get_running_loop()
+        await self._monitor.run_past()  # it does not count towards `for_s`
         remove_listener = self._monitor.listen(self._on_observation)
         time_limit = None if for_s is None else loop.call_later(for_s, self._on_time_limit)
         running = asyncio.create_task(self._monitor.run(), name="monitor")

@@ -3,8 +3,8 @@
 import asyncio
 import os
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterator
+from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
 from typing import ClassVar, Final, TextIO
 
 from helios_desktop.core.sources.source import Ask, Question
@@ -26,7 +26,7 @@ def prompt_at(terminal_in: TextIO | None, terminal_out: TextIO | None) -> Ask | 
     """Return the function that asks the user, or None without a terminal, and in a background job."""
     if terminal_in is None or terminal_out is None or not is_interactive(terminal_in, terminal_out):
         return None
-    return _Prompt(terminal_in.fileno(), terminal_out).ask
+    return Prompt(terminal_in.fileno(), terminal_out)
 
 
 def is_interactive(terminal_in: TextIO | None, terminal_out: TextIO) -> bool:
@@ -38,33 +38,37 @@ def is_interactive(terminal_in: TextIO | None, terminal_out: TextIO) -> bool:
 
 def is_asking() -> bool:
     """Return whether a question waits for its answer. Nothing else may be written to the terminal meanwhile."""
-    return _Prompt.is_open
+    return Prompt.is_open
 
 
-class _Prompt:
-    """Asks one question at a time."""
+class Prompt:
+    """Asks one question at a time.
+
+    borrow_terminal: is entered for each question. A view that fills the terminal replaces it
+    """
 
     is_open: ClassVar[bool] = False
 
     def __init__(self, descriptor: int, out: TextIO) -> None:
         self._descriptor = descriptor
         self._out = out
+        self.borrow_terminal: Callable[[], AbstractAsyncContextManager[None]] = nullcontext
         self._turn = asyncio.Lock()
 
-    async def ask(self, question: Question) -> str | None:
+    async def __call__(self, question: Question) -> str | None:
         """Return the answer. An empty line, Ctrl-D and “no” decline."""
-        async with self._turn:
+        async with self.borrow_terminal(), self._turn:
             if _is_in_background(self._descriptor):
                 return None
             text = question.text if question.host in question.text else f"{question.host}: {question.text}"
-            _Prompt.is_open = True
+            Prompt.is_open = True
             try:
                 unescaped(self._out).write(CLEAR_LINE)
                 if question.is_secret:
                     return await self._read(f"{text.rstrip()} ", is_secret=True) or None
                 return await self._confirm(f"{text.rstrip()} (yes/no) ")
             finally:
-                _Prompt.is_open = False
+                Prompt.is_open = False
 
     async def _confirm(self, text: str) -> str | None:
         while (answer := (await self._read(text, is_secret=False)).strip().lower()) not in ("", "n", "no"):

@@ -3,6 +3,8 @@
 Their values are parsed in `core/recordings/time_arguments.py`, because the window accepts the same times.
 """
 
+import time
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, tzinfo
 from typing import Final
@@ -11,7 +13,14 @@ import click
 
 from helios_desktop.cli.options import Decorator, combined
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.time_arguments import Instant, InstantError, parse_instant, parse_span
+from helios_desktop.core.recordings.time_arguments import (
+    BeforeEnd,
+    Instant,
+    InstantError,
+    parse_instant,
+    parse_span,
+    resolve,
+)
 
 
 @dataclass(frozen=True)
@@ -28,14 +37,29 @@ class TimeRange:
 
 
 WHOLE_RECORDING: Final = TimeRange()
+_DAY_NS: Final = 86_400 * NS
 
 
 def instant(text: str) -> Instant:
-    """Parse a time like `2024-01-15T10:30:00Z`, `10:30` or `-30m`."""
+    """Parse a time like `2024-01-15T10:30:00Z`, `10:30`, or `30m` or `-30m` for that long before the end."""
+    with suppress(InstantError):
+        return BeforeEnd(parse_span(text))
     try:
         return parse_instant(text)
     except InstantError as error:
         raise click.BadParameter(str(error)) from None
+
+
+def past_ns(since: Instant, zone: tzinfo | None = None) -> int:
+    """Return the time of `--since` for a live cluster, whose end is now. Raises `click.UsageError`."""
+    now_ns = time.time_ns()
+    try:
+        since_ns = resolve(since, now_ns - _DAY_NS + 1, now_ns, zone)
+    except InstantError as error:
+        raise click.UsageError(str(error)) from None
+    if since_ns >= now_ns:
+        raise click.UsageError("--since is in the future: use a time like 10:30, or a time ago like 12h.")
+    return max(0, since_ns)
 
 
 def span_ns(text: str) -> int:
@@ -65,14 +89,20 @@ def utc(meaning: str) -> Decorator:
     return click.option("--utc", "zone", is_flag=True, callback=zone, help=meaning)
 
 
+since_in_logs: Final = click.option(
+    "--since",
+    metavar="T",
+    type=instant,
+    help="Begin with etcd's logs, over SSH or on a member: since a time like 10:30, or a time ago like 12h.",
+)
 since_until: Final = combined(
     [
         click.option(
             "--since",
             metavar="T",
             type=instant,
-            help="Start in a recording: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
-            "before the end like -30m.",
+            help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time "
+            "before the end like 30m. With a live etcd, over SSH or on a member, its logs since then are read first.",
         ),
         click.option("--until", metavar="T", type=instant, help="End in a recording, written like --since."),
     ]

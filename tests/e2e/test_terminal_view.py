@@ -26,7 +26,7 @@ from helios_desktop.core.sources.source import Question
 from tests.cli.scripted import STATUS, Phase, monitor_of, phase
 from helios_desktop.cli.commands import window
 
-async def show(_source, _for_s):
+async def show(_source, _for_s, _since_ns):
     monitor = monitor_of(phase(Phase.LIVE), STATUS)
     monitor.config = replace(monitor.config, ask=prompt_at(sys.stdin, sys.stderr))
 

@@ -47,6 +47,10 @@ class WriteFile(Protocol):
     ) -> int: ...
 
 
+AFTER_LOGS_S: Final = 10.0
+"""How long a cluster is recorded with `--since` alone: enough to see which incidents still last."""
+
+
 @dataclass(frozen=True)
 class ExportOptions:
     """Options of `export` and `report`.
@@ -102,9 +106,9 @@ def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncCon
     source.check_times(options.bounds, options.for_s)
     if source.recording is not None:
         return nullcontext(source.recording)
-    if options.for_s is None:
+    if options.for_s is None and options.bounds.since is None:
         raise click.UsageError("--for is required with a live cluster, for example --for 60.")
-    return open_cluster(source)
+    return open_cluster(source, since=options.bounds.since, zone=options.zone)
 
 
 async def export(
@@ -159,7 +163,7 @@ async def _export_live(
         recorded = await record_live(
             source,
             journal,
-            for_s=options.for_s,
+            for_s=options.for_s or AFTER_LOGS_S,
             hint="Free some space there, or choose another folder with TMPDIR.",
             err=err,
         )

@@ -3,7 +3,6 @@
 import asyncio
 import sys
 from collections.abc import Callable
-from contextlib import suppress
 from dataclasses import dataclass
 from datetime import tzinfo
 from pathlib import Path
@@ -28,7 +27,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.parts import PartFolder
 from helios_desktop.core.recordings.saving import Creator, concatenate
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, parse_span, resolve
+from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
 from helios_desktop.core.sources.failures import CallError, Failure, explain
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import write_error
@@ -48,22 +47,16 @@ class FetchOptions:
     overwrites: bool = False
 
 
-def _time_ago(text: str) -> Instant:
-    with suppress(InstantError):
-        return BeforeEnd(parse_span(text))
-    return time_options.instant(text)
-
-
 @shared.command("fetch")
 @shared.new_recording
 @click.option(
     "--since",
     metavar="T",
-    type=_time_ago,
+    type=time_options.instant,
     help="Start: a time like 2024-01-15T10:30:00+01:00, a time of day like 10:30, or a time ago like 6h (default: one "
     "day before the end).",
 )
-@click.option("--until", metavar="T", type=_time_ago, help="End, written like --since (default: now).")
+@click.option("--until", metavar="T", type=time_options.instant, help="End, written like --since (default: now).")
 @time_options.utc("Times of day are in UTC instead of local time.")
 @cluster_argument
 async def command(

@@ -22,7 +22,7 @@ from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import IncidentRow
+from helios_desktop.core.model.incident_list import IncidentRow, incident_rows
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
@@ -36,7 +36,7 @@ from helios_desktop.core.system.threads import IsCancelled, Progress
 
 @dataclass(frozen=True)
 class IncidentsOptions:
-    """Options of `incidents`. `for_s` is for a live cluster, where None means no end; `bounds` is for a recording."""
+    """Options of `incidents`. `for_s` is for a live cluster, where None means no end."""
 
     as_json: bool = False
     for_s: float | None = None
@@ -59,7 +59,7 @@ async def command(
         return await incidents_of_recording(
             source.recording, options, now_ns=make_clock()(), out=out, err=err, colour=colour
         )
-    async with open_cluster(source) as cluster:
+    async with open_cluster(source, since=since) as cluster:
         return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
 
 
@@ -90,6 +90,10 @@ async def print_incidents(
         return listener
 
     stream = line_stream(out, as_json=options.as_json, colour=colour)
+    await monitor.run_past()
+    past = incident_rows(monitor.log.events(0), [monitor.state.now_ns])
+    write_all(stream, map(format_row, sorted(past, key=lambda row: row.at_ns)))
+    printed |= {row.incident.subject: (row.incident.sentence, row.incident.severity) for row in past}
     return await print_live(monitor, make_listener, options.for_s, out=stream, err=err)
 
 

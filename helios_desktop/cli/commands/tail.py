@@ -106,18 +106,22 @@ async def command(
     source.check_times(options.bounds, for_s)
     if source.recording is not None:
         return await tail_recording(source.recording, options, out=sys.stdout, err=sys.stderr, colour=has_colours())
-    async with open_cluster(source, notifies=notifies) as cluster:
+    async with open_cluster(source, notifies=notifies, since=since) as cluster:
         return await tail(cluster.make_monitor(None), options, out=sys.stdout, err=sys.stderr, colour=has_colours())
 
 
 async def tail(monitor: Monitor, options: TailOptions, *, out: TextIO, err: TextIO, colour: bool) -> int:
     """Run `monitor`, and write its events to `out`. Returns the exit code."""
     warn_of_unknown_types(options.events.types, err, is_live=True)
+    await monitor.run_past()
 
     def make_listener(output: Output) -> Listener:
         if options.is_raw:
             return _raw_listener(output, options.events, is_terminal=colour or out.isatty())
-        return _event_listener(output, line_formatter(out, as_json=options.as_json, colour=colour), options.events)
+        listener = _event_listener(output, line_formatter(out, as_json=options.as_json, colour=colour), options.events)
+        for event in monitor.log.events(0):
+            listener(event.observation, (event,))
+        return listener
 
     return await print_live(
         monitor,

@@ -21,6 +21,7 @@ from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.file_arguments import recording_of_logs
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
+from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import (
     HOW_TO_GET_QT,
@@ -71,6 +72,7 @@ window_options: Final = shared.combined(
 
 @shared.command("window")
 @window_options
+@time_options.since_in_logs
 @click.option("--or-terminal", is_flag=True, hidden=True)  # for `make demo`
 @click.option(
     "--version",
@@ -94,6 +96,7 @@ def open_window(
     after_s: float | None,
     size: tuple[int, int] | None,
     or_terminal: bool = False,
+    since: Instant | None = None,
 ) -> int | Coroutine[Any, Any, int]:
     """Run the window and return the exit code, or return the coroutine that shows `source` in the terminal instead.
 
@@ -105,28 +108,31 @@ def open_window(
         raise click.UsageError("--after and --size work only with --screenshot FILE.")
     if screenshot is not None and not source.is_given:
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
+    if since is not None and not source.cluster.name:
+        raise click.UsageError("--since needs an etcd cluster, like ssh://cp1. For a part of a file, use “trim”.")
+    since_ns = None if since is None else time_options.past_ns(since)
     # The other commands print what happens from now on, and need no past.
     source = replace(source, demo=replace(source.demo, has_past=True))
     is_offscreen = screenshot is not None
     for_s = WITHOUT_TERMINAL_S if or_terminal else None
     if not is_offscreen and not has_display():
-        return _without_display(source, for_s)
+        return _without_display(source, for_s, since_ns)
     if is_offscreen:
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
     can_use_terminal = source.is_given and not is_offscreen
     if find_spec("PySide6") is None and can_use_terminal:
         # A server that is reached with `ssh -X` has a display, but often no Qt.
-        return _show_in_terminal(source, for_s)
+        return _show_in_terminal(source, for_s, since_ns)
     if problem := _why_no_window():
         if not can_use_terminal:
             raise CommandError(ExitCode.FAILURE, problem)
         click.echo(f"{PROGRAM}: {problem}", err=True)
-        return _show_in_terminal(source, for_s)
+        return _show_in_terminal(source, for_s, since_ns)
     from helios_desktop.qt.app import desktop  # noqa: PLC0415 - Qt can be missing, and takes a while to load
     from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
 
     start = desktop.StartOptions(
-        OpenRequest(source.cluster, source.demo, source.recording, source.link, source.logs),
+        OpenRequest(source.cluster, source.demo, source.recording, source.link, source.logs, since_ns),
         source.resolve,
         theme,
         None if screenshot is None else desktop.Screenshot(screenshot, after_s or 5.0, size or (1280, 800)),
@@ -144,24 +150,24 @@ def command_like(word: str, commands: Iterable[str]) -> str:
     return next(iter(difflib.get_close_matches(word, commands, 1)), "")
 
 
-def _without_display(source: GivenSource, for_s: float | None) -> Coroutine[Any, Any, int]:
+def _without_display(source: GivenSource, for_s: float | None, since_ns: int | None) -> Coroutine[Any, Any, int]:
     program = click.get_current_context().command
     if isinstance(program, click.Group) and (similar := command_like(source.cluster.name, program.commands)):
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. Did you mean the command “{similar}”?")
     if not source.is_given:
         advice = f"To watch a cluster in this terminal, specify it, or try “{PROGRAM} --demo”."
         raise CommandError(ExitCode.FAILURE, f"There is no display for a window. {advice}")
-    return _show_in_terminal(source, for_s)
+    return _show_in_terminal(source, for_s, since_ns)
 
 
-async def _show_in_terminal(source: GivenSource, for_s: float | None) -> int:
+async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: int | None) -> int:
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
     if _has_files(source):
         return await _show_files_in_terminal(source)
     from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
     from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
 
-    async with open_cluster(source) as cluster:
+    async with open_cluster(source, since=since_ns) as cluster:
         monitor = cluster.make_monitor(None)
         await monitor.run_past()
         if not _has_terminal():

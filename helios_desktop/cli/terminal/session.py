@@ -4,20 +4,18 @@ import asyncio
 import os
 import signal
 import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import replace
-from functools import partial
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, contextmanager
 from typing import Final, TextIO
 
 from helios_desktop.cli.exit_codes import CommandResult, StopReason
 from helios_desktop.cli.live_cluster import EventCounters, Watch
 from helios_desktop.cli.output import ProgressLine, print_message
+from helios_desktop.cli.prompt import Prompt
 from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_desktop.core.system.command_line import is_utf_8
 from helios_desktop.core.system.terminal import unescaped
@@ -50,8 +48,8 @@ class _Session:
     """The view and the questions of SSH take turns at the terminal."""
 
     def __init__(self, monitor: Monitor, choices: Choices, err: TextIO) -> None:
-        if monitor.config.ask is not None:
-            monitor.config = replace(monitor.config, ask=partial(self._ask, monitor.config.ask))
+        if isinstance(monitor.config.ask, Prompt):
+            monitor.config.ask.borrow_terminal = self._lend_terminal
         self._monitor = monitor
         self._choices = choices
         self._err = err
@@ -87,12 +85,13 @@ class _Session:
         self._notices[:] = self._warnings  # the outage at the start is over
         self._has_news.set()
 
-    async def _ask(self, ask: Ask, question: Question) -> str | None:
+    @asynccontextmanager
+    async def _lend_terminal(self) -> AsyncIterator[None]:
         self._questions += 1
         self._hide()
         try:
             async with self._turn:
-                return await ask(question)
+                yield
         finally:
             self._questions -= 1
 

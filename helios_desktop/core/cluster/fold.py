@@ -67,8 +67,9 @@ def fold(state: ClusterState, observation: Observation) -> Step:
         change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
     except DECODE_ERRORS:
         return state, ()
-    if len(state.observers) >= MAX_OBSERVERS and observation.observer not in state.observers:
-        state = _forget_oldest_closed(state)
+    if change is not None and change.phase is Phase.CLOSED and state.has_hindsight:
+        return view.end_hindsight(state), ()
+    state = _with_room_for(state, observation.observer)
     before = _observer(state, observation.observer, "" if change is None else change.source)
     others = [one.memory for one in state.observers.values() if one.source == before.source and one.name != before.name]
     reading = SOURCES[before.source].reader.read(before.memory, before.report, observation, others)
@@ -114,8 +115,10 @@ def _timed(state: ClusterState, events: list[Event]) -> list[Event]:
     return [replace(event, after_ns=event.at_ns) for event in events] if events and state.has_hindsight else events
 
 
-def _forget_oldest_closed(state: ClusterState) -> ClusterState:
-    """Forget the observer that was closed first. Member lists that keep changing would add observers without end."""
+def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
+    """Forget the observer that was closed first, if there are too many. Changing member lists add them without end."""
+    if len(state.observers) < MAX_OBSERVERS or observer in state.observers:
+        return state
     closed = (one for one in state.observers.values() if one.phase is Phase.CLOSED)
     oldest = min(closed, key=lambda one: (one.since_ns or 0, one.name), default=None)
     return replace(state, observers={name: one for name, one in state.observers.items() if one is not oldest})

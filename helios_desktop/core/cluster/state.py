@@ -324,6 +324,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     open_incidents:   the incidents that are not resolved yet
     recent_incidents: those that were resolved lately, and continue if they come back
     last_tick:        ticks come once per second, so missing seconds mean that the monitor was suspended
+    logged_until_ns:  the time before this is known only from logs; None if the monitor did not begin with them
     """
 
     now_ns: int = 0
@@ -345,6 +346,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     open_incidents: tuple[Incident, ...] = ()
     recent_incidents: tuple[Incident, ...] = ()
     last_tick: Observation | None = None
+    logged_until_ns: int | None = None
 
     @property
     def server(self) -> str:

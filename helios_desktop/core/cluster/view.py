@@ -124,6 +124,24 @@ def reset_cluster(state: ClusterState) -> ClusterState:
     return replace(state, term=None, members={}, nodes={}, writes=WriteHistory(), changes=(), data_losses=())
 
 
+def end_hindsight(state: ClusterState) -> ClusterState:
+    """Keep the past that logs have shown, and begin like a monitor that has just started.
+
+    No live report is compared with a logged one, so nothing seems to change. Open incidents and outages continue.
+    """
+    unknown = ClusterHealth(members={node: MemberHealth(node) for node in state.members})
+    past = _without_status(replace(state, observers={}), unknown)
+    return ClusterState(
+        now_ns=state.now_ns,
+        leaderships=past.leaderships,
+        outages=state.outages,
+        blind_spans=(*(one for one in state.blind_spans if one.until_ns is not None), BlindSpan(state.now_ns)),
+        role_spans=past.role_spans,
+        open_incidents=tuple(replace(one, is_logged=False) for one in state.open_incidents),
+        logged_until_ns=state.now_ns,
+    )
+
+
 def update_view(state: ClusterState, observation: Observation) -> Step:
     """Compute the view from the reports that are valid now."""
     if (unknown := health_without_status(state)) is not None:

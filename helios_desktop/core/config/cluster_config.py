@@ -23,7 +23,7 @@ _UNLIMITED_BYTES: Final = 2**62
 
 
 class Past(Protocol):
-    """What happened in the demo from `since_ns` until now. Only the first monitor gets its observations."""
+    """What the demo or logs show from `since_ns` until now. Only the first monitor gets its observations."""
 
     since_ns: int
     observations: Iterator[Observation]
@@ -47,6 +47,7 @@ class ClusterConfig:
     jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
     ask:                 asks the user for what SSH needs; None if there is no user
     past:                what a monitor begins with
+    remarks:             sentences about the logs of that past: what was read, and what is missing
     is_unattended:       no user reconnects, so a monitor also retries what was rejected
     read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
     keeps_recent_only:   a monitor keeps in memory only the last minutes, because no window shows it
@@ -70,6 +71,7 @@ class ClusterConfig:
     jump_hosts: tuple[Address, ...] = ()
     ask: Ask | None = field(default=None, compare=False)
     past: Past | None = field(default=None, compare=False)
+    remarks: tuple[str, ...] = field(default=(), compare=False)
     is_unattended: bool = False
     read_credentials: Callable[[], Awaitable[Credentials | None]] | None = field(
         default=None, compare=False, repr=False

@@ -79,6 +79,9 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
     seen, unseen = _rules_without_graphs(summary.sessions, measured)
     length = age_text(_observed_ns(summary))
     members, leader, writes = _members_text(summary), _leader_text(summary), _writes_text(summary)
+    if logged_ns := sum(_overlap_ns(one, 0, one.end.logged_until_ns or 1) for one in summary.sessions):
+        logged = f"For {age_text(logged_ns)} there are only logs, which show neither writes nor measurements."
+        writes = f"{logged} After that: {writes[0].lower()}{writes[1:]}"
     findings = [("Period", _period_text(summary, length)), ("Members", members), ("Leader", leader), ("Writes", writes)]
     if limits := _limits_text(list(measured.values())):
         findings.append(("Measurements", limits))

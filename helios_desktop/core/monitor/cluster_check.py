@@ -3,7 +3,7 @@
 import asyncio
 import random
 from collections.abc import Callable
-from contextlib import AbstractAsyncContextManager, aclosing, nullcontext, suppress
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, nullcontext, suppress
 from typing import Final
 
 from helios_desktop.core.cluster.health import Health
@@ -23,6 +23,7 @@ from helios_desktop.core.system.tasks import in_background
 
 MEMBERS_WITHIN_S: Final = 10.0
 """Members are found after the second status, and over SSH each of them needs a login."""
+_HANDOVER_S: Final = 15.0
 REFUSED_LOGINS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.SSH_DENIED, Cause.SUDO})
 """Repeating these can lock an account."""
 POLLED_INSTEAD: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
@@ -36,6 +37,12 @@ def keep_logins(config: ClusterConfig) -> AbstractAsyncContextManager[None]:
     """Keep the SSH logins of a cluster meanwhile, so that its tests and its monitor need each answer only once."""
     uses_ssh = any(address.is_ssh for address in config.addresses)
     return SshMachines.keep(config.endpoint(config.address)) if uses_ssh else nullcontext()
+
+
+async def hand_over(logins: AsyncExitStack) -> None:
+    """Release what `keep_logins` has kept, when a monitor has had the time to find all members and take over."""
+    async with logins:
+        await asyncio.sleep(_HANDOVER_S)
 
 
 class ClusterCheck:

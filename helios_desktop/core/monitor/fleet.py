@@ -48,7 +48,7 @@ class OpenCluster:
     @property
     def is_running_past(self) -> bool:
         """Whether this is the demo, and there is nothing to show until its past was simulated."""
-        return self.config.past is not None and not self.is_ready.is_set()
+        return self.demo is not None and self.config.past is not None and not self.is_ready.is_set()
 
     @property
     def names(self) -> ShortNames:

@@ -212,7 +212,7 @@ class Monitor:
         return checkpoint_of(self._projection, {})
 
     async def run_past(self) -> None:
-        """Fold and record the past of the demo, in slices between which the event loop runs.
+        """Fold and record the past of the demo or of logs, in slices between which the event loop runs.
 
         Listeners are not called, so the past raises no alert. `run` begins with this, unless it was done before.
         """

@@ -5,6 +5,7 @@ import random
 import time
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Final
@@ -29,11 +30,12 @@ from helios_desktop.core.system.version import program_version
 
 
 def describe_run(config: ClusterConfig, now_ns: int) -> RecorderRun:
-    """Return the description of a recording session that starts now, or with the past of the demo."""
+    """Return the description of a recording session that starts now, or with its past."""
     about = {
         "cluster": config.name,
         "environment": config.environment,
         "sources": "\n".join(str(address) for address in config.addresses),
+        "remarks": "\n".join(config.remarks),
     }
     return RecorderRun(now_ns if config.past is None else config.past.since_ns, program_version(), FOLD_VERSION, about)
 
@@ -98,6 +100,7 @@ async def watch(
             "Recording starts when that process exits."
         )
         await _run_until_unlocked(monitor, path)
+        config = replace(config, past=None, remarks=())
 
 
 async def _run_until_unlocked(monitor: Monitor, path: Path) -> None:

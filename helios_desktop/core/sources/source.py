@@ -24,6 +24,10 @@ Download = Callable[[int, int, Path], Awaitable[bool]]
 """`SourceSession.download_recording`"""
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """The longest part that a gateway sends at once."""
+NO_PAST: Final = (
+    "No access to logs: --since reads etcd's logs on its machines. Use ssh://HOST, or “sudo helios-desktop etcd” on a "
+    "member. For what a gateway has recorded, use “helios-desktop fetch”."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -219,6 +223,8 @@ class Source:
     max_bytes_per_minute: what one server can add to the journal. An etcd member in an incident adds a tenth of this
     finds_members: its sessions call `on_members`, and respect `earlier`
     read_files:    blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`
+    read_past:     reads the logs of the servers from a time until now, and ends by closing an observer. There can be
+                   no observation at all. Raises `FilesError`
     """
 
     name: str
@@ -235,3 +241,4 @@ class Source:
     max_bytes_per_minute: int = 2_000_000
     finds_members: bool = False
     read_files: Callable[[Sequence[Path], OnProgress], FileContents] | None = None
+    read_past: Callable[[Sequence[Endpoint], int, OnProgress], Awaitable[FileContents]] | None = None

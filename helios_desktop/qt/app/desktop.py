@@ -198,7 +198,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
             if config.lacks_login:
                 window.sign_in(config)
             else:
-                host.show(await program.fleet.open(config))
+                window.say(await host.connect(config, request.since_ns) or "")
         elif request.link:
             window.follow_link(request.link)
     except OSError as error:
@@ -227,7 +227,7 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
     if start.request.source.is_demo:
         problem = await host.start_demo()
     else:
-        problem = await host.connect(await start.resolve(host.saved_clusters, host.secrets))
+        problem = await host.connect(await start.resolve(host.saved_clusters, host.secrets), start.request.since_ns)
     if problem is not None:
         host.window.say(problem)
 

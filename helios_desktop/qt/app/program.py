@@ -54,14 +54,18 @@ class Program:
         """Open a recording like `Opener.open`. The caller closes the replay."""
         return await self._opener.open(path, self.now_ns())
 
+    def asking(self, config: ClusterConfig) -> ClusterConfig:
+        """Return the configuration with the way in which this program asks the user."""
+        return config if self.ask_for is None else replace(config, ask=self.ask_for(config))
+
     async def _watch(self, config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
         def show_monitor(monitor: Monitor) -> None:
             remember_login_path(monitor, self.saved_clusters)
             show(monitor)
 
-        if self.ask_for is not None:
-            config = replace(config, ask=self.ask_for(config))
-        await watch(config, self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused)
+        await watch(
+            self.asking(config), self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused
+        )
 
     @asynccontextmanager
     async def _serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:

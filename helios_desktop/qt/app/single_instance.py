@@ -34,6 +34,7 @@ class OpenRequest(Struct, frozen=True):
     recording: Path | None = None
     link: str = ""
     logs: tuple[Path, ...] = ()
+    since_ns: int | None = None
 
     @property
     def files(self) -> tuple[Path, ...]:

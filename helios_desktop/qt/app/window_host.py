@@ -10,9 +10,12 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.files import CancelledError, RecordingError
-from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.fleet import OpenCluster, is_same_cluster
+from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.recorded import saved_journal
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
+from helios_desktop.core.sources.source import FilesError
+from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionRestore
 from helios_desktop.qt.live_settings import LiveSettings
@@ -44,6 +47,7 @@ class WindowHost:
         self._shown: OpenCluster | None = None
         self._last_sentence = ""
         self._opened = self.opened
+        self._tasks = Tasks()
         self.window = MainWindow(self, app, layout, theme)
         self._stop_listening = program.fleet.listen(self._on_fleet_changed)
 
@@ -52,6 +56,7 @@ class WindowHost:
         self._stop_listening()
         self.window.close()
         await self.window.shut_down()
+        await self._tasks.close()
         self.window.deleteLater()
 
     @property
@@ -96,9 +101,23 @@ class WindowHost:
             return why_no_demo(error)
         return None
 
-    async def connect(self, config: ClusterConfig) -> str | None:
-        """Open a cluster and show it. The window shows whether it can be reached."""
-        self.show(await self._program.fleet.open(config))
+    async def connect(self, config: ClusterConfig, since_ns: int | None = None) -> str | None:
+        """Open a cluster and show it. The window shows whether it can be reached.
+
+        since_ns: begin with its logs since then. If they cannot be read at all, the error message is returned
+        """
+        fleet = self._program.fleet
+        if since_ns is not None:
+            read = partial(with_logged_past, self._program.asking(config), since_ns, self._tasks)
+            try:
+                config = await ProgressDialog("Reading logs", self.window).follow(read) or config
+            except FilesError as error:
+                return str(error)
+            for opened in fleet.opened:
+                if config.past is not None and is_same_cluster(opened.config, config):
+                    await fleet.close(opened)
+            self.window.panels.charts.range.show_everything()
+        self.show(await fleet.open(config))
         return None
 
     async def open_recording(self, *paths: Path) -> str | None:

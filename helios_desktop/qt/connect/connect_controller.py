@@ -1,12 +1,11 @@
 """Opens the connection that the user chose, asks for what is missing, and changes the one that is open."""
 
-import asyncio
 import dataclasses
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Any
 
 from msgspec.structs import replace
 from PySide6.QtWidgets import QWidget
@@ -14,7 +13,7 @@ from shiboken6 import isValid
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
-from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins
+from helios_desktop.core.monitor.cluster_check import ClusterCheck, hand_over, keep_logins
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address import AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
@@ -30,8 +29,6 @@ from helios_desktop.qt.widgets.dialogs import show_dialog
 
 Command = Callable[[], Coroutine[Any, Any, str | None]]
 """Runs a command. Returns None, or a sentence with the reason for a failure."""
-_HANDOVER_S: Final = 15.0
-"""How long the SSH logins of a test stay after the dialog, until the monitor has found all members and uses them."""
 
 
 class ConnectController:
@@ -241,7 +238,7 @@ class ConnectController:
             if dialog.answer is None or only_saves or not any(one.is_ssh for one in dialog.answer.config.addresses):
                 await logins.aclose()
             else:
-                self._tasks.start(_close_later(logins))
+                self._tasks.start(hand_over(logins))
         return chosen or dialog.answer
 
     async def _check(self, logins: AsyncExitStack, check: ClusterCheck) -> None:
@@ -263,11 +260,6 @@ class ConnectController:
         except SavedClusterError:
             known = None
         return known or unsaved_cluster(config)
-
-
-async def _close_later(logins: AsyncExitStack) -> None:
-    async with logins:
-        await asyncio.sleep(_HANDOVER_S)
 
 
 class ConnectionActions:

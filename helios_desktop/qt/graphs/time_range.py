@@ -67,6 +67,11 @@ class VisibleRange(QObject):
         self.length_s, self.selected = length_s, None
         self.changed.emit()
 
+    def show_everything(self) -> None:
+        """Show all data. Unlike `follow`, this is not remembered for the next start."""
+        self.length_s, self.selected = EVERYTHING, None
+        self.changed.emit()
+
     def select(self, start_s: float, end_s: float) -> None:
         """Show this range, and nothing else, until `reset` or `follow`."""
         middle_s, half_s = (start_s + end_s) / 2, max(_MIN_LENGTH_S, end_s - start_s) / 2

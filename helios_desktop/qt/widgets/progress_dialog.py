@@ -1,11 +1,13 @@
 """Runs a job in a thread, and shows a dialog that can cancel it if it takes a while."""
 
-from collections.abc import Callable
-from typing import Final, TypeVar
+import asyncio
+from collections.abc import Callable, Coroutine
+from typing import Any, Final, TypeVar
 
 from PySide6.QtCore import QTimer
-from PySide6.QtWidgets import QProgressBar, QPushButton, QWidget
+from PySide6.QtWidgets import QLabel, QProgressBar, QPushButton, QWidget
 
+from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 
@@ -38,6 +40,30 @@ class ProgressDialog(ModalDialog):
         """Cancel the job."""
         self.is_cancelled = True
         super().reject()
+
+    async def follow(self, work: Callable[[Callable[[int, int], None]], Coroutine[Any, Any, T]]) -> T | None:
+        """Return the result of `work`, None if the user cancels it, and delete the dialog.
+
+        It opens with the first bytes that `work` reports, so that it does not cover a question before that.
+        """
+
+        def on_progress(done: int, _total: int) -> None:
+            if not task.done() and not self.is_cancelled:
+                amount.setText(size_text(done))
+                self.open()
+
+        self.body.insertWidget(self.body.indexOf(self.bar), amount := QLabel())
+        task = asyncio.create_task(work(on_progress))
+        self.rejected.connect(task.cancel)
+        try:
+            return await task
+        except asyncio.CancelledError:
+            if self.is_cancelled:
+                return None
+            raise
+        finally:
+            self.hide()
+            self.deleteLater()
 
     async def run(self, work: Callable[[Progress, IsCancelled], T], should_stop: IsCancelled) -> T:
         """Return the result of `work`, and delete the dialog."""

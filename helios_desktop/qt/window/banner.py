@@ -89,7 +89,10 @@ class Banner(QWidget):
     def _on_source_changed(self) -> None:
         self.reset_problems()
         source = self._view.source
-        self._notice, self._remarks = "", source.remarks if isinstance(source, Replay) else ()
+        self._notice = ""
+        self._remarks = (
+            () if source is None else source.remarks if isinstance(source, Replay) else source.config.remarks
+        )
         self.refresh()
 
     def refresh(self) -> None:
@@ -102,7 +105,7 @@ class Banner(QWidget):
         problem = self._find_problem()
         if self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
-        elif self._remarks:
+        elif self._remarks and problem is None:
             self._show_remarks()
         elif problem is not None and needs_sign_in(problem.observer):
             self._show_problem(problem)
@@ -197,7 +200,7 @@ class Banner(QWidget):
         painter.fillRect(self.rect(), theme.surface)
         painter.fillRect(0, self.height() - 1, self.width(), 1, theme.hairline)
         symbol, colour = LEVEL_SYMBOLS[self._level], theme.level_colour(self._level)
-        symbol = "document" if self._remarks and not self._notice else symbol
+        symbol = "document" if self._level is Health.UNKNOWN and self._remarks and not self._notice else symbol
         draw_symbol(painter, symbol, QPointF(MARGIN + ICON_PX / 2, self.height() / 2), colour)
 
     def _dismiss(self) -> None:

@@ -34,6 +34,12 @@ def _read_files(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
     return read_contents(paths, on_progress)
 
 
+async def _read_past(endpoints: Sequence[Endpoint], since_ns: int, on_progress: OnProgress) -> FileContents:
+    from helios_desktop.core.sources.etcd.past import read_past  # noqa: PLC0415 - the same
+
+    return await read_past(endpoints, since_ns, on_progress)
+
+
 def _check_plan(address: Address) -> tuple[CheckStep, ...]:
     tls = (CheckStep.TLS, CheckStep.CLIENT_CERTIFICATE) if address.is_encrypted else ()
     connecting = (
@@ -53,5 +59,6 @@ ETCD: Final = Source(
     local_access=local_access,
     compares_data=True,
     finds_members=True,
+    read_past=_read_past,
 )
 ETCD_LOGS: Final = replace(ETCD, name=conclusions.NAME, reader=conclusions.READER, read_files=_read_files)

@@ -156,9 +156,7 @@ class DirectRoute:
 
     async def read_log(self, request: LogRequest) -> NodeLog:
         """See `Route`."""
-        address = self._address
-        is_here = sys.platform == "linux" and address.port in CLIENT_PORTS and _is_this_machine(address)
-        return await read_here(request) if is_here else NodeLog()
+        return await read_here(request) if has_log_here(self._address) else NodeLog()
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return the client URLs of a member. It cannot turn TLS off, and only a local one can name a socket."""
@@ -187,6 +185,11 @@ def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bo
         return True
     peer = transport.get_extra_info("peername")
     return proxy_of(address) is None and peer is not None and Address("http", peer[0], 0).is_loopback
+
+
+def has_log_here(address: Address) -> bool:
+    """Return whether the log of this machine's etcd is that of the member at an address."""
+    return sys.platform == "linux" and address.port in CLIENT_PORTS and _is_this_machine(address)
 
 
 def _is_this_machine(address: Address) -> bool:

@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import Cause, ToolAccess
 from helios_desktop.core.sources.address import Address, AddressError, split_location
 from helios_desktop.core.sources.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
-from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog, parse_output
+from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.etcd.ssh_site import Site, visit
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
@@ -321,7 +321,7 @@ class SshRoute:
         site = self.prepared_site()
         if not site.is_local or self.port not in CLIENT_PORTS:
             return NodeLog()
-        return await parse_output(await site.read_log(request), request)
+        return await site.read_log(request)
 
     def addresses_of(self, member: Member) -> Sequence[Address]:
         """Return at most one address: the host of its peer URL, since some advertise only loopback to clients."""

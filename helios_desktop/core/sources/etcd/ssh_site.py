@@ -4,7 +4,6 @@ TLS ends on the machine, in `sudo openssl s_client`, so that the key never leave
 their arguments.
 """
 
-import asyncio
 import contextlib
 import ipaddress
 import re
@@ -15,7 +14,7 @@ from typing import Final
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
-from helios_desktop.core.sources.etcd.node_log import READ_TIMEOUT_S, SCRIPT, LogRequest
+from helios_desktop.core.sources.etcd.node_log import SCRIPT, LogRequest, NodeLog, read_output
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.ssh.errors import last_line
 from helios_desktop.core.sources.ssh.machine import PasswordNeededError, SshMachine, session_failure
@@ -145,16 +144,15 @@ class Site:
                 arguments += ["-verify_ip" if _is_ip(name) else "-verify_hostname", name]
         return await self._open_with_rights(_OPENSSL, *arguments)
 
-    async def read_log(self, request: LogRequest) -> bytes:
-        """Return what `node_log.SCRIPT` prints. It uses sudo only if the certificates need that, and never asks."""
+    async def read_log(self, request: LogRequest) -> NodeLog:
+        """Run `node_log.SCRIPT`. It uses sudo only if the certificates need that, and never asks."""
         try:
-            async with asyncio.timeout(2 * READ_TIMEOUT_S):
-                channel = await self._open_with_rights(SCRIPT, *request.arguments)
-                return await channel.read_bytes(request.total_bytes)
+            channel = await self._open_with_rights(SCRIPT, *request.arguments)
         except PasswordNeededError:
             raise CallError(Failure(Cause.SUDO, "it needs another password")) from None
-        except TimeoutError:
-            raise CallError(Failure(Cause.TIMEOUT, f"the log on {self.machine.name}")) from None
+        log = await read_output(channel.socket, request)
+        await channel.finish()
+        return log
 
     async def _open_with_rights(self, script: str, *arguments: str) -> SshChannel:
         if self.needs_sudo:

@@ -64,16 +64,12 @@ class SshChannel:
 
     async def read_all(self) -> list[str]:
         """Return the lines that the command writes, and close the stream."""
-        return (await self.read_bytes(_MAX_OUTPUT_BYTES)).decode(errors="replace").splitlines()
-
-    async def read_bytes(self, max_bytes: int) -> bytes:
-        """Return what the command writes, or about the first `max_bytes` of it, and close the stream."""
         output, loop = bytearray(), asyncio.get_running_loop()
         with self.socket, contextlib.suppress(ConnectionError):
-            while len(output) < max_bytes and (data := await loop.sock_recv(self.socket, 65536)):
+            while len(output) < _MAX_OUTPUT_BYTES and (data := await loop.sock_recv(self.socket, 65536)):
                 output += data
         await self.finish()
-        return bytes(output)
+        return output.decode(errors="replace").splitlines()
 
 
 class NotStartedError(Exception):

@@ -49,9 +49,16 @@ async def test_name_of_a_file_is_no_command(pod: Path, monkeypatch: pytest.Monke
 
 
 @pytest.mark.parametrize("output", [b"", b"Welcome", b"9" * 5000, b"1\n==> \xff <==\n{"])
-async def test_odd_output_has_no_lines(output: bytes) -> None:
-    assert not (await parse_output(output, LogRequest(1, 1))).files
+def test_odd_output_has_no_lines(output: bytes) -> None:
+    assert not parse_output([output], LogRequest(1, 1)).files
 
 
 def test_script_can_pass_through_any_login_shell() -> None:
     assert set(SCRIPT).isdisjoint("!\\\n")
+
+
+@pytest.mark.parametrize("size", [1, 7, 10_000])
+def test_output_can_arrive_in_any_parts(size: int) -> None:
+    output = f"{int(time.time())}\n==> one <==\n{ago(0, 'a')}\n==> two <==\n{ago(0, 'b')}".encode()
+    log = parse_output((output[at : at + size] for at in range(0, len(output), size)), LogRequest(60, 10_000))
+    assert [(line.file, line.number) for file in log.files for line in file.lines] == [("one", 1), ("two", 1)]

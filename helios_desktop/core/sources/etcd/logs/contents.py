@@ -1,12 +1,14 @@
 """What log files say about a cluster: its observations, and the remarks for the user."""
 
 import os
-from collections.abc import Iterator, Sequence
+import time
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation
 from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.sources.etcd.logs.files import LogError, read_files
 from helios_desktop.core.sources.etcd.logs.hindsight import read_history
@@ -41,6 +43,41 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
     folder = _common_folder(paths)
     remarks = tuple(remark.replace(folder, "") for remark in remarks)
     return FileContents(f"Logs of {names}", observations_of(_without_folder(history, folder)), remarks)
+
+
+def contents_since(files: Sequence[LogFile], known: Mapping[str, str], since_ns: int) -> FileContents:
+    """Return the past of a running cluster, as `Source.read_past` does. For `known`, see `read_history`."""
+    histories = [one for one in read_history(files, known) if any(member.covered for member in one.members)]
+    if not histories:
+        return FileContents("", (), ("Nothing is known about the time before the connection.",))
+    history = max(histories, key=lambda one: max(member.covered[-1][1] for member in one.members if member.covered))
+    observations = _until_now(observations_of(_since(history, since_ns)), since_ns, time.time_ns())
+    return FileContents("", observations, (*_file_remarks(files), *history.remarks))
+
+
+def _since(history: LogHistory, since_ns: int) -> LogHistory:
+    """Leave out what was over at that time. The newest state comes first, so that an older one is no change."""
+    states = {step.member: replace(step, at_ns=since_ns) for step in history.steps if step.at_ns <= since_ns}
+    later = (step for step in history.steps if step.at_ns > since_ns)
+    return replace(
+        history,
+        members=tuple(
+            replace(one, covered=tuple(span for span in one.covered if span[1] > since_ns)) for one in history.members
+        ),
+        steps=(*sorted(states.values(), key=lambda step: -(step.term or 0)), *later),
+        faults=tuple(one for one in history.faults if one.until_ns is None or one.until_ns > since_ns),
+        outages=tuple(one for one in history.outages if one.ended_ns is None or one.ended_ns[1] > since_ns),
+    )
+
+
+def _until_now(observations: Iterator[Observation], since_ns: int, now_ns: int) -> Iterator[Observation]:
+    """Yield the observations within these times, and then close an observer, which ends the past."""
+    observer, at_ns = "", since_ns
+    for observation in observations:
+        observer, at_ns = observer or observation.observer, max(since_ns, min(observation.received_ns, now_ns))
+        yield replace(observation, received_ns=at_ns)
+    if observer:
+        yield connection_observation(observer, 1, at_ns, ConnectionChange(Phase.CLOSED))
 
 
 def _common_folder(paths: Sequence[Path]) -> str:

@@ -5,7 +5,7 @@
 `signs` and `alarms` add what single lines show, and `requests` the harm that none of these explains.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from msgspec.structs import replace
@@ -31,9 +31,12 @@ from helios_desktop.core.sources.etcd.logs.upkeep import data_faults, election_f
 _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
 
 
-def read_history(files: Sequence[LogFile]) -> list[LogHistory]:
-    """Return the history of each cluster in the files, the one with most evidence first."""
-    histories = [_history(cluster) for cluster in identify(files)]
+def read_history(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -> list[LogHistory]:
+    """Return the history of each cluster in the files, the one with most evidence first.
+
+    known: the names of the present members by their ids, if the cluster was asked
+    """
+    histories = [_history(cluster) for cluster in identify(files, known)]
     return [_with_strays(history, histories) for history in histories]
 
 

@@ -3,7 +3,7 @@
 import re
 from bisect import bisect_left
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import islice, pairwise
 from typing import Final
@@ -118,13 +118,13 @@ class _Part:
         return first_ns, max(first_ns, last_ns, self.written[-1][1])
 
 
-def identify(files: Sequence[LogFile]) -> list[ClusterLogs]:
-    """Return the logs per cluster and member, the cluster with most lines first."""
+def identify(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -> list[ClusterLogs]:
+    """Return the logs per cluster and member, the cluster with most lines first. For `known`, see `read_history`."""
     parts = [part for file in files for part in _split(file) if part.written]
     _adopt(parts)
     clusters = _by_cluster(parts)
     ordered = sorted(clusters, key=lambda key: -sum(len(part.entries) for part in clusters[key]))
-    return [_cluster_logs(key, clusters[key]) for key in ordered]
+    return [_cluster_logs(key, clusters[key], known or {}) for key in ordered]
 
 
 def _split(file: LogFile) -> list[_Part]:
@@ -220,7 +220,7 @@ def _adopt(parts: list[_Part]) -> None:
     for part in parts:
         if not part.member_id:
             known = (next(iter(owners[origin])) for origin in part.origins if len(owners[origin]) == 1)
-            part.member_id = next(known, next(iter(part.origins), "file"))
+            part.member_id = next(known, part.file.member_id or next(iter(part.origins), "file"))
 
 
 def _mentioned(entries: Iterable[LineEntry]) -> set[str]:
@@ -257,12 +257,12 @@ def _by_cluster(parts: list[_Part]) -> dict[str, list[_Part]]:
     return clusters
 
 
-def _cluster_logs(cluster_id: str, parts: list[_Part]) -> ClusterLogs:
+def _cluster_logs(cluster_id: str, parts: list[_Part], known: Mapping[str, str]) -> ClusterLogs:
     by_member: dict[str, list[_Part]] = defaultdict(list)
     for part in sorted(parts, key=lambda part: part.span):
         by_member[part.member_id].append(part)
     logs = {member_id: _member_log(member_id, own) for member_id, own in sorted(by_member.items())}
-    names = _names(by_member, logs)
+    names = _names(by_member, logs, known)
     for log in logs.values():
         log.name = names[log.member_id]
     remarks = [
@@ -290,18 +290,18 @@ def _member_log(member_id: str, parts: list[_Part]) -> MemberLog:
     return MemberLog(member_id, "", host, entries, covered, written)
 
 
-def _names(parts: dict[str, list[_Part]], logs: dict[str, MemberLog]) -> dict[str, str]:
+def _names(parts: dict[str, list[_Part]], logs: dict[str, MemberLog], known: Mapping[str, str]) -> dict[str, str]:
     entries = [entry for log in logs.values() for entry in log.entries]
     listed = _listed_names(entries)
     owners = Counter(name for own in parts.values() for name in {(part.file.name, part.file.host) for part in own})
     names = {}
-    for member_id in sorted({*logs, *_mentioned(entries)}):
+    for member_id in sorted({*logs, *known, *_mentioned(entries)}):
         own = parts.get(member_id, [])[::-1]
         files = [part.file for part in own if owners[part.file.name, part.file.host] == 1]
         choices = [*(part.name for part in own), listed.get(member_id, ""), *(file.host for file in files)]
         choices += [_SUFFIXES.sub("", file.name.rpartition("/")[2]) for file in files if " " not in file.name]
         cleaned = ("".join(filter(str.isprintable, choice[:_MAX_NAME])).strip("- ") for choice in choices)
-        names[member_id] = next(filter(None, cleaned), as_id(member_id) or "etcd")
+        names[member_id] = known.get(member_id) or next(filter(None, cleaned), as_id(member_id) or "etcd")
     return _distinct(names, logs, entries)
 
 

@@ -51,6 +51,7 @@ class LogFile(Struct, frozen=True, gc=False):
                 In a very long log, the shortest gaps are closed
     total:      how many lines of etcd it has; unreadable: how many seem to be etcd's, but are damaged
     remark:     sentences for the user about this file ("It is …"): why it was skipped, or what is uncertain in it
+    member_id:  of the member that runs on its machine now, if that was asked
     """
 
     name: str
@@ -60,3 +61,4 @@ class LogFile(Struct, frozen=True, gc=False):
     total: int
     unreadable: int
     remark: str = ""
+    member_id: str = ""

@@ -1,0 +1,41 @@
+"""Lets a monitor begin with what the logs of its cluster say about the time before it connects."""
+
+import asyncio
+from collections.abc import Iterator
+from contextlib import AsyncExitStack
+from dataclasses import dataclass, replace
+from itertools import chain
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.monitor.cluster_check import hand_over, keep_logins
+from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.source import NO_PAST, FilesError, OnProgress
+from helios_desktop.core.system.tasks import Tasks
+
+
+@dataclass
+class _LoggedPast:
+    since_ns: int
+    observations: Iterator[Observation]
+
+
+async def with_logged_past(
+    config: ClusterConfig, since_ns: int, tasks: Tasks, on_progress: OnProgress
+) -> ClusterConfig:
+    """Read the logs since that time, and return the configuration with them and their remarks. Raises `FilesError`.
+
+    tasks: gets the task that keeps the SSH logins for the monitor, so that the user is asked only once
+    """
+    read_past = SOURCES[config.address.source].read_past
+    if read_past is None:
+        raise FilesError(NO_PAST)
+    async with AsyncExitStack() as logins:
+        await logins.enter_async_context(keep_logins(config))
+        contents = await read_past([config.endpoint(address) for address in config.addresses], since_ns, on_progress)
+        tasks.start(hand_over(logins.pop_all()), "logins")
+        await asyncio.sleep(0)  # a task that is cancelled before it has begun would release nothing
+    rest = iter(contents.observations)
+    first = next(rest, None)
+    past = None if first is None else _LoggedPast(first.received_ns, chain([first], rest))
+    return replace(config, past=past, remarks=contents.remarks)
