@@ -22,11 +22,11 @@ help:
 	@echo "make etcd     download etcd from Debian; without it, the tests that watch a real etcd cluster are skipped"
 	@echo "make nats     download the NATS server from Debian; without it, the tests of several gateways are skipped"
 	@echo "make prometheus  download Prometheus and Alertmanager from Debian; without them, the tests of the rules are skipped"
-	@echo "make alerts-proof  follow docs/alerts.md with them, kill a leader and the gateway, and time the alerts; two minutes"
+	@echo "make alerts-proof  follow docs/how-to/alerts.md with them, kill a leader and the gateway, and time the alerts; two minutes"
 	@echo "make lint     run only ruff, mypy and import-linter"
 	@echo "make docs     generate the docs, and build them as HTML"
 	@echo "make screenshots  generate the pictures of the docs"
-	@echo "make bench    run the benchmarks of docs/performance.md; ARGS=--save saves the results there"
+	@echo "make bench    run the benchmarks of docs/reference/performance.md; ARGS=--save saves the results there"
 	@echo "make gallery  draw every panel in every state on one page; fails if text is cut off or too faint"
 	@echo "make monkey   use the window at random for ten minutes, while its gateways fail"
 	@echo "make hostile  attack a running gateway in every known way, about a minute"
@@ -84,7 +84,6 @@ docs: venv
 
 screenshots: venv
 	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.tools.pictures docs/pictures
-	QT_QPA_PLATFORM=offscreen .venv/bin/python -m tests.tools.gallery.style docs/pictures
 
 bench: venv
 	@.venv/bin/python -m tests.tools.benchmarks $(ARGS)

@@ -5,7 +5,7 @@
         async for incident in cluster.incidents():
             print(incident.text())
 
-`docs/python.md` describes what is public: the names in `__all__`. Everything else can change with each version.
+`docs/reference/python.md` describes the names in `__all__`. Everything else can change with each version.
 """
 
 import asyncio
@@ -100,7 +100,7 @@ class Cluster:
         return assess(self._monitor.state, self._monitor.now_ns())
 
     async def events(self) -> AsyncIterator[Event]:
-        """Yield each event from now on (docs/events.md), until the context manager of the cluster exits.
+        """Yield each event from now on (docs/reference/events.md), until the context manager of the cluster exits.
 
         If the program is so slow that `MAX_WAITING` events wait, the oldest are dropped.
         """

@@ -168,7 +168,7 @@ try_deb() {
     check_commands "$version"
 }
 
-# Prints the commands and files of docs/gateway.md as a script, from the installation to the first login.
+# Prints the commands and files of docs/how-to/recorder.md as a script, from the installation to the first login.
 page_as_script() {
     awk '
         /^## / { wanted = /From a new machine/ }
@@ -178,13 +178,13 @@ page_as_script() {
         !is_open { next }
         is_file && !path { path = $2; print "cat >" path " <<\"END\""; next }
         { sub(/^   /, ""); print }
-    ' docs/gateway.md
+    ' docs/how-to/recorder.md
 }
 
 # Runs test-service.sh in a system that is booted with systemd, and has no network.
 try_service() {
     local cgroup=/sys/fs/cgroup/package-test code=0
-    echo "The gateway as a service, as docs/gateway.md says"
+    echo "The gateway as a service, as docs/how-to/recorder.md says"
     enter trixie
     step "install systemd, etcd and sshd"
     inside apt-get install -y --no-install-recommends systemd-sysv sudo openssl iproute2 etcd-server curl openssh-server
@@ -219,7 +219,7 @@ END
             --link-journal=no --console=pipe </dev/null >>"$log" 2>&1
     ) || code=$?
     cat "$root/root/log" >>"$log"
-    [ "$code" = 0 ] || fail "docs/gateway.md or a way to etcd does not work"
+    [ "$code" = 0 ] || fail "docs/how-to/recorder.md or a way to etcd does not work"
     leave
 }
 

@@ -1,12 +1,12 @@
 #!/bin/bash
-# Follows docs/gateway.md as an administrator would, on a new machine with systemd. Called by test-packages.sh, which
+# Follows docs/how-to/recorder.md as an administrator would, on a new machine with systemd. Called by test-packages.sh, which
 # enters the password at each prompt. The cluster is an etcd of Debian that requires client certificates.
 # Then it uses each way to a cluster, with the installed program and with the archive for servers.
 set -euxo pipefail
 cd /root
 
 ip address add 10.0.0.1/32 dev lo
-echo "127.0.0.1 localhost gateway.example $(hostname)" >/etc/hosts
+echo "127.0.0.1 localhost recorder.example $(hostname)" >/etc/hosts
 openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=orders -keyout orders-ca.key -out orders-ca.crt
 for name in server client; do
     # Without a common name, which etcd would take for the name of a user.
@@ -29,12 +29,12 @@ helios-desktop() { timeout --foreground 10 /usr/bin/helios-desktop "$@" || [ $? 
 . ./page.sh
 unset -f helios-desktop
 
-journalctl --unit helios-gateway | grep "open https://gateway.example:8443 in a browser"
+journalctl --unit helios-gateway | grep "open https://recorder.example:8443 in a browser"
 systemctl reload helios-gateway
-helios-desktop check https://gateway.example:8443 --user ada --cacert gateway.crt --watch 1
-helios-desktop fetch https://gateway.example:8443 --user ada --cacert gateway.crt --since 1h --out night.helios
+helios-desktop check https://recorder.example:8443 --user ada --cacert recorder.crt --watch 1
+helios-desktop fetch https://recorder.example:8443 --user ada --cacert recorder.crt --since 1h --out night.helios
 helios-desktop tail night.helios | grep leader
-get() { curl --fail --silent --show-error --cacert gateway.crt "https://gateway.example:8443$1"; }
+get() { curl --fail --silent --show-error --cacert recorder.crt "https://recorder.example:8443$1"; }
 for file in / /page/page.css /page/page.js /page/icon.svg; do get "$file" >/dev/null; done
 ls /usr/share/helios-desktop/helios-{rules.yml,dashboard.json}
 systemctl stop helios-gateway

@@ -30,7 +30,7 @@ _MISSING: Final = re.compile(r"Missing: (.+?)\. ")
 
 def missing(*names: str) -> str:
     """Return the reason to skip a test that needs these programs, in the form that `skipped_line` reads."""
-    return f"Missing: {', '.join(names)}. See docs/contributing.md."
+    return f"Missing: {', '.join(names)}. See docs/contributing/index.md."
 
 
 def skip_unless_ci(reason: str) -> NoReturn:

@@ -1,4 +1,4 @@
-"""The public interface for Python programs, as docs/python.md describes it."""
+"""The public interface for Python programs, as docs/reference/python.md describes it."""
 
 import asyncio
 import re
@@ -19,7 +19,7 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import until
 
-PAGE = Path(__file__).parents[1] / "docs" / "python.md"
+PAGE = Path(__file__).parents[1] / "docs/reference/python.md"
 
 
 class Nodes:
@@ -120,4 +120,4 @@ def test_page_describes_what_is_public() -> None:
     for name, fields in re.findall(r"^\| `([A-Z]\w+)` \| (.*) \|$", table, re.MULTILINE):
         public = getattr(api, name)
         for field in re.findall(r"`([a-z_]+)(?:\(\))?`", fields):
-            assert hasattr(public, field), f"{name}.{field}"
+            assert hasattr(public, field) or field in public.__annotations__, f"{name}.{field}"

@@ -4,7 +4,7 @@
     <comment>Helios recording</comment>
     <sub-class-of type="application/vnd.sqlite3"/>
     <icon name="helios-desktop"/>
-    <!-- The application id in SQLite's header (docs/recording-format.md). -->
+    <!-- The application id in SQLite's header (docs/reference/recording-format.md). -->
     <magic priority="70">
       <match type="string" offset="0" value="SQLite format 3\0">
         <match type="string" offset="68" value="HELI"/>

@@ -1,4 +1,4 @@
-"""Names and prose use the terms of docs/glossary.md, and each class has a name of its own."""
+"""Names and prose use the terms of docs/reference/glossary.md, and each class has a name of its own."""
 
 import ast
 import io
@@ -10,7 +10,7 @@ from typing import Final
 
 ROOT: Final = Path(__file__).parents[2]
 PRODUCT: Final = [path for top in ("helios_desktop", "server", "resources") for path in (ROOT / top).rglob("*.py")]
-PAGES: Final = [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]
+PAGES: Final = [ROOT / "README.md", *(ROOT / "docs").rglob("*.md")]
 PRIVATE_WORDS: Final = re.compile(
     r"\b(told|tells?|telling|heard|hears?|unheard|nobody|anew|whom|(in|out of) reach|stands? still|all the same)\b",
     re.IGNORECASE,

@@ -9,16 +9,16 @@ from helios_gateway.config.schema import Config
 from tests.docs import performance
 from tests.docs.commands import commands_page
 from tests.docs.rules import rules_page
-from tests.docs.settings import DESKTOP_HEAD, GATEWAY_HEAD, settings_page
+from tests.docs.settings import DESKTOP_HEAD, SERVER_HEAD, settings_page
 from tests.docs.troubleshooting import troubleshooting_page
 
 DOCS: Final = Path(__file__).parents[2] / "docs"
 PAGES: Final[dict[str, Callable[[], str]]] = {
-    "commands.md": commands_page,
-    "settings.md": lambda: settings_page(Settings, DESKTOP_HEAD),
-    "gateway-configuration.md": lambda: settings_page(Config, GATEWAY_HEAD),
-    "troubleshooting.md": troubleshooting_page,
-    "rules.md": rules_page,
+    "reference/commands.md": commands_page,
+    "reference/settings.md": lambda: settings_page(Settings, DESKTOP_HEAD),
+    "reference/server-configuration.md": lambda: settings_page(Config, SERVER_HEAD),
+    "how-to/troubleshooting.md": troubleshooting_page,
+    "reference/rules.md": rules_page,
     **performance.PAGES,
 }
 

@@ -7,7 +7,7 @@ from typing import Final
 import pytest
 
 ROOT: Final = Path(__file__).parents[2]
-PAGES: Final = ("*.md", "docs/*.md", "packaging/linux/*", "helios_desktop/cli/**/*.py")
+PAGES: Final = ("*.md", "docs/**/*.md", "packaging/linux/*", "helios_desktop/cli/**/*.py")
 SOURCES: Final = ("helios_desktop/**/*.py", "server/**/*.py", "packaging/**/*.py", "packaging/*.sh", "packaging/*file")
 _NAME: Final = r"helios[-_.]desktop(?![\w/-]|\.\w)"
 _INSTALLER: Final = r"\b(?:pip3?\s+install|pipx\s+(?:install|run)|uv\s+(?:add|tool\s+(?:install|run))|uvx)"

@@ -1,6 +1,7 @@
 """Runs each command in README and docs briefly, on a demo cluster and in a temporary folder.
 
-Commands that open a window are only parsed here. `tests/e2e` runs them.
+Commands that open a window are only parsed here. `tests/e2e` runs them. So are those in `shell` blocks,
+which need a real etcd.
 """
 
 import re
@@ -25,14 +26,13 @@ from tests.programs import needs
 __all__ = ["own_gateway"]  # a fixture
 
 ROOT: Final = Path(__file__).parents[2]
-PAGES: Final = (ROOT / "README.md", *sorted((ROOT / "docs").glob("*.md")))
-BLOCK: Final = re.compile(r"^```sh\n(.*?)^```", re.MULTILINE | re.DOTALL)
+PAGES: Final = (ROOT / "README.md", *sorted((ROOT / "docs").rglob("*.md")))
 KNOWN: Final = {"helios-desktop", "helios-gateway", "make", "curl", "sqlite3"}
 
 
-def blocks() -> Iterator[str]:
+def blocks(language: str = "sh") -> Iterator[str]:
     for page in PAGES:
-        yield from BLOCK.findall(page.read_text("utf-8"))
+        yield from re.findall(rf"^```{language}\n(.*?)^```", page.read_text("utf-8"), re.MULTILINE | re.DOTALL)
 
 
 def shown(program: str) -> list[list[str]]:
@@ -46,6 +46,15 @@ def test_every_command_in_the_docs_is_tested() -> None:
     for block in blocks():
         for line in filter(None, block.splitlines()):
             assert KNOWN & set(re.split(r"[\s()$=]+", line)), f"no test runs this: {line}"
+
+
+def test_commands_for_a_real_etcd_are_valid() -> None:
+    lines = [line for block in blocks("shell") for line in block.splitlines()]
+    assert lines
+    for line in lines:
+        program, *arguments = shlex.split(line.removeprefix("sudo "), comments=True)
+        assert program.endswith("helios-desktop")
+        parse(arguments)
 
 
 def test_make_targets_in_the_docs_exist() -> None:
@@ -90,7 +99,7 @@ def quick(arguments: list[str], seconds: str) -> list[str]:
     made = [seconds if before == "--for" else word for before, word in zip(["", *arguments], arguments, strict=False)]
     match made:
         case ["record", *_]:
-            return [*made, "--for", seconds]
+            return [*made, "--for", seconds, "--force"]
         case ["tail", source, *_] if "--for" not in made and not source.endswith(".helios"):
             return [*made, "--for", seconds]
         case ["check", *_]:
@@ -114,7 +123,7 @@ def test_helios_gateway_commands_in_the_docs_work(
         given = arguments[: arguments.index("--accounts")] if has_own else arguments
         more = ["--password-file", str(tmp_path / "password")] if "add" in given else []
         assert cli.main([*given, *more, "--accounts", str(tmp_path / f"{has_own}.sqlite")]) == 0, arguments
-    assert "ada" in capsys.readouterr().out
+    assert "grace" in capsys.readouterr().out
 
 
 @needs("curl", "jq")

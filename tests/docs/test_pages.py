@@ -19,8 +19,8 @@ def test_pages_build_without_warnings_and_external_resources(tmp_path: Path) -> 
     command = [sys.executable, "-m", "sphinx", "-b", "html", "-W", "--keep-going", "-q", "-d", f"{tmp_path}/trees"]
     done = subprocess.run([*command, str(DOCS), str(tmp_path / "html")], capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
-    pages = sorted((tmp_path / "html").glob("*.html"))
-    assert {path.stem for path in DOCS.glob("*.md")} <= {page.stem for page in pages}
+    pages = sorted((tmp_path / "html").rglob("*.html"))
+    assert {path.stem for path in DOCS.rglob("*.md")} <= {page.stem for page in pages}
     for page in pages:
         loaded = re.findall(r"<(?:script|link|img|iframe)[^>]+(?:src|href)=\"([^\"]+)", page.read_text("utf-8"))
         assert [one for one in loaded if re.match(r"(https?:)?//", one)] == [], page.name
@@ -45,7 +45,7 @@ def test_links_in_the_readme_exist() -> None:
 
 
 def test_pictures_are_used_and_small() -> None:
-    text = "".join(page.read_text("utf-8") for page in (DOCS.parent / "README.md", *DOCS.glob("*.md")))
+    text = "".join(page.read_text("utf-8") for page in (DOCS.parent / "README.md", *DOCS.rglob("*.md")))
     pictures = [*DOCS.rglob("*.png"), *DOCS.rglob("*.svg")]
     assert len(pictures) > 5
     assert [path.name for path in pictures if path.name not in text] == []
@@ -53,7 +53,7 @@ def test_pictures_are_used_and_small() -> None:
 
 
 def test_references_to_the_wire_contract_are_valid() -> None:
-    contract = (DOCS / "wire.md").read_text("utf-8")
+    contract = (DOCS / "contributing/wire.md").read_text("utf-8")
     sections = set(re.findall(r"^#+ (§[\d.]+) ", contract, re.MULTILINE))
     root = DOCS.parent
     text = "".join(

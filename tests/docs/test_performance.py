@@ -34,6 +34,7 @@ def results_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     monkeypatch.setattr(results, "FILE", path)
     monkeypatch.setattr(performance, "DOCS", tmp_path)
     (tmp_path / "pictures").mkdir()
+    (tmp_path / "reference").mkdir()
     results.save({2: result(LOST), 1: result(FAST)})
     return path
 
@@ -95,7 +96,7 @@ def test_run_prints_missed_targets_and_saves_only_with_the_option(
     monkeypatch.setattr(sys, "argv", ["bench", "--save", "2"])
     assert bench.main() == 1
     assert {number: row.figures for number, row in results.load().items()} == {1: (FAST,), 2: (SLOW,)}
-    assert "1 row falls short: row 2 (start" in (results_file.parent / "performance.md").read_text("utf-8")
+    assert "1 row falls short: row 2 (start" in (results_file.parent / "reference/performance.md").read_text("utf-8")
 
 
 def test_page_explains_the_measurement_of_each_row() -> None:

@@ -1,4 +1,4 @@
-"""Generates docs/troubleshooting.md: the error messages of the program, grouped by symptom."""
+"""Generates docs/how-to/troubleshooting.md: the error messages of the program, grouped by symptom."""
 
 from typing import Final
 
@@ -11,7 +11,15 @@ HEAD: Final = """\
 `helios-desktop check SOURCE` tests a connection step by step, and suggests what to do about the step that fails. *Test
 connection* in the window does the same. `helios-desktop doctor` checks this machine.
 
-Search this page for the message that you see.
+Search this page for the message that you see. These are common with etcd:
+
+| you see | what to do |
+|---|---|
+| `helios-desktop etcd` finds no certificates on a node | use `sudo`: usually only root can read them |
+| a TLS error | run `check`: it says which certificate has expired, who issued it, or which names it is for |
+| no graphs of disks and databases | the metrics are missing: use [`ssh://`](kubernetes.md), or `--metrics-port` |
+| only one member reports through a tunnel | [forward one port per member](etcd.md) |
+| a member does not start | [let the program read its log](kubernetes.md#if-a-member-does-not-start) |
 """
 GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     "Connection refused": (
@@ -44,7 +52,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
         ),
     ),
     "SSH": (
-        "A refused or cancelled login is not repeated until you reconnect. [etcd](etcd.md) says what a node needs.",
+        "A refused or cancelled login is not repeated until you reconnect. See [what a node needs](kubernetes.md).",
         (
             Cause.SSH_UNREACHABLE,
             Cause.SSH_DENIED,
@@ -95,26 +103,14 @@ helios-desktop doctor
 | message | what to do |
 |---|---|
 | The window needs system libraries | run the command that the message names: it installs what is missing |
-| There is no display | specify a cluster for [the terminal view](terminal.md), or use `--screenshot FILE` |
+| There is no display | specify a cluster for the terminal view, or use `--screenshot FILE` |
 | No keyring is available | install and unlock one, or sign in again at each start |
 | less than 1 GB free | free some space: until then, nothing is recorded |
 
-## The log
-
-On Linux it is `~/.local/state/helios-desktop/helios-desktop.log`. It has connections, logins, retries, problems with
-recordings, slow frames and crashes, of all windows and commands. It contains no passwords or tokens, and only you can
-read it. At 1 MB it is renamed to `helios-desktop.log.1`, which replaces the previous one.
-
-Every command has the option `--log-level`: `debug` adds REST responses, `warning` leaves out normal operation.
-
 ## A bug report
 
-```sh
-helios-desktop doctor
-```
-
-Attach its output and the log. The log contains no passwords or tokens, but it does contain host names and paths, so
-read it first. After an internal error, it has the type of the error and the lines of code that led to it.
+Attach the output of `helios-desktop doctor` and the log, on Linux `~/.local/state/helios-desktop/helios-desktop.log`.
+`--log-level debug` adds details. The log contains no passwords or tokens, but it does contain host names and paths.
 """
 
 

@@ -1,4 +1,4 @@
-"""Follows docs/alerts.md with real etcd, Prometheus and Alertmanager, kills a leader and the gateway, and times it.
+"""Follows docs/how-to/alerts.md with real servers, kills a leader and the recorder, and times it.
 
 The files are those of the page. Only paths, host names and ports are replaced.
 """
@@ -70,7 +70,7 @@ class AlertReceiver:
 
 def write_files(folder: Path, replacements: Mapping[str, str]) -> None:
     """Write the files of the page, and those that it says to create or copy."""
-    page = (ROOT / "docs" / "alerts.md").read_text("utf-8")
+    page = (ROOT / "docs/how-to/alerts.md").read_text("utf-8")
     for path, block in re.findall(r"```\w+\n# (/etc/\S+)\n(.*?)```", page, re.DOTALL):
         text = re.sub(r"/etc/(prometheus|helios-desktop)", str(folder), block)
         for old, new in replacements.items():
@@ -79,7 +79,7 @@ def write_files(folder: Path, replacements: Mapping[str, str]) -> None:
     shutil.copy(ROOT / "packaging" / "prometheus" / "helios-rules.yml", folder)
     (folder / "metrics-token").write_text(f"{secrets.token_hex(32)}\n")
     authority = trustme.CA()
-    authority.cert_pem.write_to_path(folder / "gateway.crt")
+    authority.cert_pem.write_to_path(folder / "recorder.crt")
     authority.issue_cert("127.0.0.1").private_key_and_cert_chain_pem.write_to_path(folder / "gateway.pem")
     with (folder / "helios-gateway.toml").open("a") as file:
         file.write(f'[tls]\ncertificate = "{folder}/gateway.pem"\nkey = "{folder}/gateway.pem"\n')
@@ -121,7 +121,7 @@ async def prove(home: Path) -> None:
         stack.push_async_callback(cluster.close)
         await cluster.start()
         replacements = {
-            "gateway.example:8443": f"127.0.0.1:{gateway_port}",
+            "recorder.example:8443": f"127.0.0.1:{gateway_port}",
             "localhost:9093": f"127.0.0.1:{alertmanager_port}",
             "https://pager.example/KEY": str(receiver.server.make_url("/alertmanager")),
             "https://ntfy.sh/TOPIC": str(receiver.server.make_url("/command")),

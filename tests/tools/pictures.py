@@ -9,31 +9,28 @@ import os
 import sys
 import tempfile
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import QPoint, QRect, QSettings
 from PySide6.QtGui import QPixmap
-from PySide6.QtWidgets import QApplication, QLineEdit
+from PySide6.QtWidgets import QApplication
 
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.retention import DAY_S, RetentionLimits
 from helios_desktop.core.journal.writer_thread import RecorderRun
-from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.qt import loop
-from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, Theme, load_fonts
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop, Transfer
 from tests.core.cluster.scene import START_S as CAPTURED_S
 from tests.core.sources.etcd.captures import START_NS as ETCD_START_NS
 from tests.core.sources.etcd.captures import observations
-from tests.qt.real_cluster import GATEWAYS, RealCluster, replay
+from tests.qt.real_cluster import GATEWAYS, replay
 from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 from tests.tools.small_png import save_small
@@ -51,60 +48,16 @@ def follower() -> Story:
     return story
 
 
-def disagreement() -> Story:
-    """Two nodes claim one term."""
-    cluster = RealCluster()
-    cluster.open()
-    cluster.run(120)
-    cluster.leaders = ("node-1", "node-3")
-    cluster.run(17)
-    return cluster.story
-
-
-def polling() -> Story:
-    """A leader behind a proxy that lets no WebSocket through."""
-    cluster = RealCluster("node-3")
-    cluster.polled = frozenset({"node-3"})
-    expires_ns = cluster.story.now_ns + 900 * NS
-    detail = "HTTP 500: response does not implement http.Hijacker"
-    cluster.story.phase(GATEWAYS["node-3"], Phase.AUTHENTICATING)
-    cluster.story.phase(GATEWAYS["node-3"], Phase.CONNECTING)
-    cluster.story.phase(
-        GATEWAYS["node-3"], Phase.POLLING, Cause.SOCKET_BLOCKED, detail=detail, token_expires_at_ns=expires_ns
-    )
-    cluster.run(148)
-    return cluster.story
-
-
-REAL: Final[dict[str, Callable[[], Story]]] = {
-    "real-follower": follower,
-    "real-disagreement": disagreement,
-    "real-polling": polling,
-}
-
-
 # Simulated clusters. Each gets a folder, in which it may keep a journal.
 
 
-async def calm(_folder: Path) -> Story:
-    """All well."""
-    made = SimulatedStory()
-    await made.run(150)
-    return made.story
-
-
-async def election(_folder: Path, recorder: Recorder | None = None) -> Story:
+async def election(_folder: Path) -> Story:
     """The leader was stopped half a minute ago, and another one leads."""
-    made = SimulatedStory(recorder=recorder)
+    made = SimulatedStory()
     await made.run(110)
     await made.fault(Stop(made.leader))
     await made.run(35)
     return made.story
-
-
-async def recorded(folder: Path) -> Story:
-    """The same, with its journal."""
-    return await election(folder, await _open_recorder(folder))
 
 
 async def recovered(folder: Path) -> Story:
@@ -120,23 +73,18 @@ async def stopped(folder: Path) -> Story:
     return made.story
 
 
-async def etcd(_folder: Path, capture: str = "leader_killed", until_s: float = 19) -> Story:
-    """A real etcd cluster whose leader was killed, before it is started again."""
+async def slow_disk(_folder: Path) -> Story:
+    """A real etcd cluster whose leader lost an election because its disk was slow."""
     ports = (12379, 22379, 32379)
     story = Story(
         *(f"etcd://127.0.0.1:{port}" for port in ports), name="etcd", environment="", start_s=ETCD_START_NS / NS
     )
-    for observation in observations(capture):
-        if observation.received_ns > ETCD_START_NS + until_s * NS:
+    for observation in observations("slow_disk_election"):
+        if observation.received_ns > ETCD_START_NS + 50 * NS:
             break
         story.now_s = observation.received_ns / NS
         story.see(observation)
     return story
-
-
-async def slow_disk(folder: Path) -> Story:
-    """A real etcd cluster whose leader lost an election because its disk was slow."""
-    return await etcd(folder, "slow_disk_election", 50)
 
 
 async def _half_an_hour(folder: Path) -> SimulatedStory:
@@ -196,86 +144,11 @@ async def panels(window: MainWindow, keys: tuple[str, ...]) -> QPixmap:
     return window.grab(area)
 
 
-async def incident(window: MainWindow) -> QPixmap:
-    """The events of the last incident, in the timeline."""
-    timeline = window.panels.timeline
-    timeline.jump_to_problem(0)
-    await settle(window)
-    return timeline.grab()
-
-
 async def explained(window: MainWindow) -> QPixmap:
     """The whole window with what *Why?* opens."""
     window.panels.show_why()
     await settle(window)
     return window.grab()
-
-
-async def reasons(window: MainWindow) -> QPixmap:
-    """Only what *Why?* opens."""
-    await explained(window)
-    return window.panels.side.grab()
-
-
-async def faults(window: MainWindow) -> QPixmap:
-    """The faults of the demo."""
-    window.panels.side.open("demo")
-    await settle(window)
-    return window.grab()
-
-
-async def all_clusters(window: MainWindow) -> QPixmap:
-    """The cluster beside two others."""
-    host = window._host
-    assert isinstance(host, FakeHost)
-    for name, environment, tell in (("orders", "PROD", no_quorum), ("billing", "PROD", calm)):
-        story = await tell(Path())
-        story.monitor.config = replace(story.monitor.config, name=name, environment=environment)
-        host.open(story)
-    window.show_all_clusters()
-    await settle(window)
-    return window.grab()
-
-
-async def palette(window: MainWindow) -> QPixmap:
-    """Ctrl+K and a few letters."""
-    window.command_controller.palette.open()
-    (field,) = window.command_controller.palette.findChildren(QLineEdit)
-    field.setText("rep")
-    await settle(window)
-    return window.grab()
-
-
-async def replay_of_the_loss(window: MainWindow) -> QPixmap:
-    """A moment after the leader was lost: the next one has just been elected."""
-    window.history_controller.history.seek_requested.emit((START_S + 113) * NS)
-    await until(lambda: window.history_controller.replay is not None)
-    await settle(window)
-    return window.grab()
-
-
-async def changes(window: MainWindow) -> QPixmap:
-    """What changed in the last minute."""
-    comparing = window.history_controller.comparison_controller
-    comparing.set_cursors(((START_S + 100) * NS, (START_S + 140) * NS))
-    comparing.show()
-    await until(lambda: bool(comparing.dialog.model.rows))
-    return comparing.dialog.grab()
-
-
-async def connect(window: MainWindow) -> QPixmap:
-    """The dialog for a new connection."""
-    saved_cluster = SavedCluster(
-        id="prod-eu",
-        name="prod-eu",
-        addresses=("https://raft1.example.com:8443", "https://raft2.example.com:8443"),
-        username="ops",
-        environment="PROD",
-    )
-    dialog = ConnectDialog(window._host.saved_clusters, window, window._tasks, known=saved_cluster)
-    dialog.show()
-    await settle(window)
-    return dialog.grab()
 
 
 async def terminal(window: MainWindow) -> QPixmap:
@@ -311,11 +184,8 @@ class DocsPicture:
     theme: Theme = DARK
 
 
-def _real(start: Callable[[], Story]) -> DocsPicture:
-    async def started(_folder: Path) -> Story:
-        return start()
-
-    return DocsPicture(started, partial(panels, keys=("header", "nodes")))
+async def _follower(_folder: Path) -> Story:
+    return follower()
 
 
 _GRAPHS: Final = partial(panels, keys=("header", "nodes", "charts"))
@@ -323,22 +193,12 @@ _GRAPHS: Final = partial(panels, keys=("header", "nodes", "charts"))
 PICTURES: Final[dict[str, DocsPicture]] = {
     "window": DocsPicture(stopped, explained, LARGE_PX),
     "live": DocsPicture(recovered),
-    "incident": DocsPicture(stopped, incident, LARGE_PX),
-    "faults": DocsPicture(recorded, faults),
-    "clusters": DocsPicture(recorded, all_clusters, (LARGE_PX[0], 600)),
-    "replay": DocsPicture(recorded, replay_of_the_loss),
-    "changes": DocsPicture(recorded, changes),
-    "palette": DocsPicture(recorded, palette),
-    "connect": DocsPicture(calm, connect),
-    "etcd": DocsPicture(etcd, explained, LARGE_PX),
     "etcd-slow-disk": DocsPicture(slow_disk, explained, LARGE_PX),
     "terminal": DocsPicture(slow_disk, terminal),
-    "raft-calm": DocsPicture(calm, _GRAPHS),
     "raft-election": DocsPicture(election, _GRAPHS),
     "raft-quorum": DocsPicture(no_quorum, _GRAPHS),
     "raft-partition": DocsPicture(cut_off, _GRAPHS),
-    "raft-reasons": DocsPicture(cut_off, reasons),
-    **{name: _real(start) for name, start in REAL.items()},
+    "real-follower": DocsPicture(_follower, partial(panels, keys=("header", "nodes"))),
 }
 
 

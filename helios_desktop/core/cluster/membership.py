@@ -56,7 +56,7 @@ def after_member_list(
 
     The leader's list replaces the known members. From others only a difference to their own last list counts, because
     they may lag behind. A change also needs a difference in the observer's own list: a new leader that never knew a
-    member, because only its predecessor applied the change, has not removed it (wire.md §4, row 17).
+    member, because only its predecessor applied the change, has not removed it (wire.md §4).
     """
     listed, earlier = _listed(after), _listed(before) if before.node == after.node else None
     if listed is None:

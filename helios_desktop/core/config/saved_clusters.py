@@ -5,7 +5,7 @@
     addresses = ["https://raft1.example.com:8443", "https://raft2.example.com:8443"]
     username = "ops"
 
-docs/connect.md, "The profile file", lists all keys. No secret is in this file: see `Secrets`.
+docs/reference/saved-clusters.md lists all keys. No secret is in this file: see `Secrets`.
 """
 
 import asyncio

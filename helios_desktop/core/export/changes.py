@@ -309,7 +309,7 @@ def missing_data_warning(state: ClusterState, requested_ns: int, clock: Clock) -
 
 
 def change_record(found: Difference, before: ClusterState, after: ClusterState) -> dict[str, object]:
-    """Return the JSON object of `changes --json`. Its keys are a contract (docs/events.md).
+    """Return the JSON object of `changes --json`. Its keys are a contract (docs/reference/events.md).
 
     A null value means "there is none". Unknown values are listed under `unknown`.
     """

@@ -1,4 +1,4 @@
-"""One event as a JSON object: a line of `tail --json` and of the JSON Lines export (docs/events.md).
+"""One event as a JSON object: a line of `tail --json` and of the JSON Lines export (docs/reference/events.md).
 
 `data` has the documented keys, whichever API the gateway speaks, and null for what it did not report. `extra` has
 everything else that it sent, unchanged. Times are RFC 3339 in UTC, durations are in seconds.

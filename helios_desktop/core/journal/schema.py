@@ -1,4 +1,4 @@
-"""The tables of journals and recordings. `docs/recording-format.md` describes them for other programs.
+"""The tables of journals and recordings. `docs/reference/recording-format.md` describes them for other programs.
 
 A journal is written continuously, and a recording is a finished copy of a part of one. Both have:
 

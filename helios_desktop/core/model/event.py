@@ -1,6 +1,6 @@
 """An event: one row of the timeline, received from a server or inferred from several observations.
 
-`event_types.py` declares every type with its severity and explanation; `docs/events.md` lists them with their keys.
+`event_types.py` declares every type with its severity and explanation; `docs/reference/events.md` has their keys.
 """
 
 import re

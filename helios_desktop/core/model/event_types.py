@@ -1,6 +1,6 @@
 """Every type of event, declared once: its name, its severity, and what it means in Raft.
 
-`docs/events.md` has the same explanations. Sections and figures are those of "In Search of an Understandable Consensus
+Sections and figures are those of "In Search of an Understandable Consensus
 Algorithm" (Ongaro and Ousterhout, extended version).
 """
 

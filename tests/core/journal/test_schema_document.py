@@ -1,4 +1,4 @@
-"""docs/recording-format.md describes the files correctly."""
+"""docs/reference/recording-format.md describes the files correctly."""
 
 import re
 import sqlite3
@@ -17,7 +17,7 @@ from helios_desktop.core.journal.schema import APPLICATION_ID, VERSION, create
 from helios_desktop.core.recordings.saving import save
 from tests.core.journal.life import CREATOR, life, record
 
-DOCUMENT: Final = (Path(__file__).parents[3] / "docs/recording-format.md").read_text()
+DOCUMENT: Final = (Path(__file__).parents[3] / "docs/reference/recording-format.md").read_text()
 EXAMPLES: Final = re.findall(r"```sql\n(.*?)```", DOCUMENT, re.DOTALL)
 PROGRAMS: Final = re.findall(r"```python\n(.*?)```", DOCUMENT, re.DOTALL)
 
@@ -51,7 +51,7 @@ def test_each_column_is_documented(table: str, column: str) -> None:
 
 def test_each_documented_column_exists() -> None:
     known = {column for _table, column in tables()}
-    about_tables = DOCUMENT.split("## What is in it")[1].split("\n| key | value |")[0]
+    about_tables = DOCUMENT.split("## What is in it")[1]
     named = re.findall(r"^\| (`\w+`(?:, `\w+`)*) \|", about_tables, re.MULTILINE)
     assert {name for cell in named for name in re.findall(r"`(\w+)`", cell)} == known
 
@@ -93,4 +93,4 @@ def test_each_documented_program_prints_lines_without_none(recording: Path, prog
 
 
 def test_queries_and_programs_are_documented() -> None:
-    assert (len(EXAMPLES), len(PROGRAMS)) == (3, 1)
+    assert (len(EXAMPLES), len(PROGRAMS)) == (1, 1)

@@ -1,14 +1,11 @@
-"""Each type of event has a short explanation, which is also in docs/events.md."""
+"""Each type of event has a short explanation."""
 
 import re
-from pathlib import Path
 
 import pytest
 
 from helios_desktop.core.model.event_types import EVENT_TYPES, explanation
 
-DOCUMENT = (Path(__file__).parents[3] / "docs" / "events.md").read_text()
-ROWS = [row.split("|") for row in DOCUMENT.partition("## What an event means")[2].splitlines() if row.startswith("| ")]
 OTHER = explanation("of another program")
 
 
@@ -21,14 +18,7 @@ def test_each_explanation_has_a_few_sentences(event_type: str) -> None:
     assert "{" not in text
 
 
-@pytest.mark.parametrize("event_type", EVENT_TYPES)
-def test_documentation_has_the_same_explanations(event_type: str) -> None:
-    (row,) = (row for row in ROWS if f"`{event_type}`" in row[1])
-    assert row[2].strip() == explanation(event_type)
-
-
 def test_unknown_type_has_an_explanation() -> None:
-    assert ["", " any other ", f" {OTHER} ", ""] in ROWS
     assert "does not know" in OTHER
 
 

@@ -1,4 +1,4 @@
-"""docs/events.md and the code agree."""
+"""docs/reference/events.md and the code agree."""
 
 import re
 from pathlib import Path
@@ -6,9 +6,8 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
-from helios_desktop.core.model.observation import Cause
 
-LINES = (Path(__file__).parents[3] / "docs" / "events.md").read_text().splitlines()
+LINES = (Path(__file__).parents[3] / "docs/reference/events.md").read_text().splitlines()
 ROWS = [row.split("|") for row in LINES if row.startswith("| `")]
 
 
@@ -21,8 +20,3 @@ def test_each_event_type_is_documented_with_its_severity(event_type: str, severi
 def test_documented_event_types_exist() -> None:
     named = {name for row in ROWS if len(row) > 4 for name in re.findall(r"`(\w+)`", row[1])}
     assert named == EVENT_TYPES.keys()
-
-
-def test_documented_connection_causes_exist() -> None:
-    (line,) = (line for line in LINES if line.startswith("`cause` is null"))
-    assert set(re.findall(r"`(\w+)`", line)) - {"cause"} <= {cause.value for cause in Cause}

@@ -1,4 +1,4 @@
-"""RFC 3339 with any fraction and offset (wire.md §3, §4 row 24)."""
+"""RFC 3339 with any fraction and offset (wire.md §6)."""
 
 import time
 from collections.abc import Iterator

@@ -127,5 +127,5 @@ def test_rules_and_dashboard_use_only_series_that_exist() -> None:
 
 
 def test_all_verdicts_are_documented() -> None:
-    page = (ROOT / "docs" / "alerts.md").read_text("utf-8")
+    page = (ROOT / "docs/reference/server.md").read_text("utf-8")
     assert set(re.findall(r"`(helios_\w+)`", page)) == set(DESCRIPTIONS)

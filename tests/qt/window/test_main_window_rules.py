@@ -22,7 +22,7 @@ RULES: Final = 19
 
 
 def test_every_rule_is_in_the_document_with_tests_that_exist() -> None:
-    text = (ROOT / "docs" / "interface-rules.md").read_text("utf-8")
+    text = (ROOT / "docs/contributing/window.md").read_text("utf-8")
     rows = re.findall(r"^\| (\d+) \|.*\|(.*)\|$", text, re.MULTILINE)
     assert [int(number) for number, _tests in rows] == list(range(1, RULES + 1))
     sources = "".join(path.read_text("utf-8") for path in (ROOT / "tests").rglob("test_*.py"))

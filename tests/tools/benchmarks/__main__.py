@@ -1,6 +1,6 @@
 """`make bench`: run the usual rows, or those whose numbers are given, and print each figure with its target.
 
-The results of docs/performance.md stay as they are, since this may be a busy machine, unless `--save` is given.
+docs/reference/performance.md stays as it is, since this may be a busy machine, unless `--save` is given.
 """
 
 import argparse
@@ -38,10 +38,10 @@ LINE: Final = "{:>2}  {:<53}  {:<26}  {:<28}  {:<22}  {}"
 def main() -> int:
     """Print each row as it is done; 1 where a target was missed."""
     parser = argparse.ArgumentParser(
-        "python -m tests.tools.benchmarks", description="The measures of docs/performance.md."
+        "python -m tests.tools.benchmarks", description="The measures of docs/reference/performance.md."
     )
     parser.add_argument("rows", nargs="*", type=int, metavar="ROW", help=f"by default all except {sorted(SLOW_ROWS)}")
-    parser.add_argument("--save", action="store_true", help="put the results into docs/performance.md")
+    parser.add_argument("--save", action="store_true", help="put the results into docs/reference/performance.md")
     options = parser.parse_args()
     if unknown := set(options.rows) - MEASURES.keys():
         parser.error(f"there is no row {min(unknown)}")

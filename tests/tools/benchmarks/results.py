@@ -1,4 +1,4 @@
-"""The results that are kept: `results.json`, from which docs/performance.md is made."""
+"""The results that are kept: `results.json`, from which docs/reference/performance.md is made."""
 
 import json
 import os

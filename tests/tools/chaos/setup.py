@@ -26,7 +26,7 @@ PATIENCE_S: Final = 150.0
 """How long to wait for anything. A flapping alert is resolved after 60 s, and a retry can take another 45 s."""
 _QUIET_S: Final = 6.0
 _PLANNED_S: Final = 60
-"""For this long, a member that ends soon after the restart of another counts as a rolling restart (docs/health.md)."""
+"""For this long, a member that ends soon after the restart of another counts as a rolling restart."""
 _ETCD_OPTIONS: Final = ("--heartbeat-interval=200", "--election-timeout=2000", "--unsafe-no-fsync")
 """Many clusters share few cores and one disk."""
 

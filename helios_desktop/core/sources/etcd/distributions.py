@@ -1,6 +1,6 @@
 """Where the distributions of etcd put its ports and certificates. Pure.
 
-All of this is from the source code of each distribution. `docs/etcd.md` says what was tested.
+All of this is from the source code of each distribution. `docs/how-to/kubernetes.md` says what was tested.
 """
 
 from typing import Final, NamedTuple

@@ -1,7 +1,7 @@
 """Decodes message bodies that are not strictly in the documented form.
 
 There are two forms, which are distinguished by their fields alone: the documented API, and the Go gateway's
-(wire.md §4 has the differences by row). Each function here returns the documented form, and raises `UnreadableError` if
+(wire.md §3 has the differences). Each function here returns the documented form, and raises `UnreadableError` if
 a required field cannot be decoded.
 
 `PartialDecoder` decodes as much of a value as possible. An optional part that has a wrong type or exceeds its limit is

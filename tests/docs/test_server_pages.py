@@ -1,0 +1,33 @@
+"""The pages about the recorder and the demo server agree with the program."""
+
+import re
+import textwrap
+import tomllib
+from typing import Final
+
+import msgspec
+
+from helios_gateway.config.schema import Config
+from helios_gateway.http.asyncapi import CLOSE_CODES
+from tests.docs.pages import DOCS
+
+TEXT: Final = "".join(page.read_text("utf-8") for page in DOCS.rglob("*.md"))
+
+
+def test_all_close_codes_are_documented_once() -> None:
+    cells = re.findall(r"^\| (\d{4}[\d, ]*) \|", (DOCS / "reference/server.md").read_text("utf-8"), re.MULTILINE)
+    assert sorted(int(code) for cell in cells for code in cell.split(", ")) == sorted(CLOSE_CODES)
+
+
+def test_documented_configurations_have_only_valid_keys() -> None:
+    blocks = re.findall(r"```toml\n(.*?)```", TEXT, re.DOTALL)
+    examples = [block for block in blocks if "[cluster]" in block or "helios-gateway.toml" in block]
+    assert len(examples) > 2
+    for example in examples:
+        msgspec.convert(tomllib.loads(textwrap.dedent(example)), Config)
+
+
+def test_all_test_files_that_the_docs_name_exist() -> None:
+    named = re.findall(r"`(tests/[\w/]+(?:\.py)?)`", TEXT)
+    assert named
+    assert [path for path in named if not (DOCS.parent / path).exists()] == []
