@@ -22,12 +22,12 @@ from helios_desktop.core.sources.registry import SOURCES
 FOLD_VERSION: Final = 45
 """Raise it whenever the same observations lead to another state, or the fields of the state change.
 
-Checkpoints of another version are ignored, and created again from the observations.
+Checkpoints of another version are created again from the observations, or else by `foreign_checkpoint.py`.
 """
 MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 """The largest state that is restored, as JSON."""
 _SHORTENED_CHARACTERS: Final = 10_000
-_MAX_TIME_NS: Final = 9 * 10**18
+MAX_TIME_NS: Final = 9 * 10**18
 """The latest plausible time, which is in the year 2255."""
 _SERVER_TIME_SUFFIXES: Final = ("clock_offset_ns", "uptime_ns", "expires_at_ns")
 """Fields whose names end like this have values that come from a server, not from this machine's clock."""
@@ -86,7 +86,7 @@ def _has_impossible_time(value: object, limit_ns: int | None = None) -> bool:
 def _limit_of(field: str) -> int | None:
     if field.endswith(_SERVER_TIME_SUFFIXES):
         return _MAX_REPORTED_NS
-    return _MAX_TIME_NS if field.endswith("_ns") else None
+    return MAX_TIME_NS if field.endswith("_ns") else None
 
 
 def _shortened(value: object) -> object:

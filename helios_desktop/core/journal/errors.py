@@ -15,6 +15,10 @@ class EarlierFormatError(SchemaError):
     """The file has an earlier format, which this version cannot read."""
 
 
+class LaterFormatError(SchemaError):
+    """The file has a format that only a later version can read."""
+
+
 class AlteredSchemaError(SchemaError):
     """The file has tables, views, triggers or indexes that this program does not create."""
 

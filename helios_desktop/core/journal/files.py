@@ -23,6 +23,7 @@ from helios_desktop.core.journal.errors import (
     AlteredSchemaError,
     DamagedError,
     Failure,
+    LaterFormatError,
     SchemaError,
     SeparateWalError,
     UnsupportedSqliteError,
@@ -105,7 +106,9 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
             f"Copy it together with {path.name}{WAL_SUFFIX} to a writable folder."
         )
         return RecordingError(sentence)
-    if isinstance(error, SchemaError):
+    if isinstance(error, LaterFormatError):
+        sentence = f"Cannot open {path}: {reason_of(error)}. Update Helios Desktop on this machine."
+    elif isinstance(error, SchemaError):
         sentence = f"Cannot open {path}: {reason_of(error)}. Open it with the program that wrote it."
     elif isinstance(error, UnsupportedSqliteError):
         sentence = f"Cannot open {path}: {error}. {error.ADVICE}"

@@ -39,6 +39,11 @@ from helios_desktop.core.system.files import size_of
 LAST: Final = 2**63 - 1
 """The largest integer in SQLite: no number and no time is greater."""
 
+_IS_AFTER_HOLE: Final = (
+    "seq > coalesce((SELECT last_seq FROM chunk WHERE first_seq <= seq ORDER BY first_seq DESC LIMIT 1), 0)"
+)
+"""The condition for a checkpoint whose own observation is not in the file."""
+
 
 @dataclass(frozen=True)
 class RunRow:
@@ -278,10 +283,19 @@ class JournalReader:
 
     def checkpoint(self, seq: int, fold: int) -> CheckpointRow | None:
         """Return the last checkpoint of this fold version at `seq` or before."""
+        return self._last_checkpoint("seq <= ? AND fold = ?", seq, fold)
+
+    def start_checkpoint(self, run: RunRow, seq: int) -> CheckpointRow | None:
+        """Return the run's last checkpoint at `seq` or before that its observations do not lead to, of any fold."""
+        return self._last_checkpoint(
+            f"seq <= ? AND run = ? AND (seq < ? OR {_IS_AFTER_HOLE})", seq, run.id, run.first_seq
+        )
+
+    def _last_checkpoint(self, where: str, *values: int) -> CheckpointRow | None:
         row = self._connection.execute(
-            "SELECT seq, at_ns, run, next_event, fold, state, samples FROM checkpoint "
-            "WHERE seq <= ? AND fold = ? ORDER BY seq DESC LIMIT 1",
-            (seq, fold),
+            "SELECT seq, at_ns, run, next_event, fold, state, samples FROM checkpoint "  # noqa: S608 - ours
+            f"WHERE {where} ORDER BY seq DESC LIMIT 1",
+            values,
         ).fetchone()
         if row is None:
             return None
@@ -291,8 +305,7 @@ class JournalReader:
     def samples(self, run: int, until_seq: int, limit: int) -> list[SampleRow]:
         """Return the samples of the last checkpoints of a run until `until_seq`, at most `limit`, oldest first."""
         rows = self._connection.execute(
-            "SELECT samples, seq > coalesce("
-            "(SELECT last_seq FROM chunk WHERE first_seq <= seq ORDER BY first_seq DESC LIMIT 1), 0) FROM checkpoint "
+            f"SELECT samples, {_IS_AFTER_HOLE} FROM checkpoint "  # noqa: S608 - ours
             "WHERE run = ? AND seq <= ? ORDER BY seq DESC LIMIT ?",
             (run, until_seq, limit),
         ).fetchall()

@@ -9,7 +9,8 @@ A journal is written continuously, and a recording is a finished copy of a part 
 
 Observations have rising numbers (`seq`), and so have events. All times are nanoseconds since the Unix epoch.
 
-A file must have exactly these statements, so any change to them needs a new `VERSION`.
+A file must have exactly these statements, so any change to them needs a new `VERSION`, and a way to read
+the earlier ones from 4 on: `tests/compatibility` opens a recording of each release.
 """
 
 import sqlite3
@@ -17,7 +18,13 @@ from contextlib import closing, suppress
 from functools import cache
 from typing import Final
 
-from helios_desktop.core.journal.errors import AlteredSchemaError, DamagedError, EarlierFormatError, SchemaError
+from helios_desktop.core.journal.errors import (
+    AlteredSchemaError,
+    DamagedError,
+    EarlierFormatError,
+    LaterFormatError,
+    SchemaError,
+)
 
 APPLICATION_ID: Final = 0x48_45_4C_49
 """“HELI”, the `application_id` in the header of the file. `file` and this program recognise it."""
@@ -169,7 +176,7 @@ def check(connection: sqlite3.Connection) -> None:
     if application != APPLICATION_ID:
         raise SchemaError("it is a database of another program")
     if version > VERSION:
-        raise SchemaError(f"a later version of this program wrote it (format {version}, this one reads {VERSION})")
+        raise LaterFormatError(f"a later version of this program wrote it (format {version}, this one reads {VERSION})")
     if 0 < version < VERSION:
         raise EarlierFormatError(
             f"an earlier version of this program wrote it (format {version}, this one reads {VERSION})"

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES, DamagedError
 from helios_desktop.core.journal.files import RecordingError, open_reader, unreadable
@@ -30,6 +31,10 @@ _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
 _MAX_ADDRESSES: Final = 1_000
 """More than any cluster has. A manipulated recording can contain millions."""
 
+_NOTES: Final = "To keep notes that you add, save it as a new recording."
+_EARLIER: Final = f"Recorded by an earlier version, and shown with the present rules. {_NOTES}"
+_LATER: Final = f"Recorded by a later version: update Helios Desktop to see all that it found. {_NOTES}"
+
 
 @dataclass(frozen=True)
 class _Readable:
@@ -37,12 +42,14 @@ class _Readable:
 
     at_ns:    where the replay begins
     sentence: what is missing, "" if nothing is
+    remark:   what is worth knowing, but no fault
     """
 
     path: Path
     manifest: Manifest
     at_ns: int | None
     sentence: str = ""
+    remark: str = ""
 
 
 class Opener:
@@ -64,32 +71,35 @@ class Opener:
             raise RecordingError(f"{path} is empty.") from None
         except FAILURES as error:
             raise unreadable(path, error) from error
-        replay.remarks = found.manifest.remarks
+        replay.remarks = (*found.manifest.remarks, *filter(None, [found.remark]))
         return replay, found.sentence
 
     def _find_readable(self, path: Path, now_ns: int) -> _Readable:
-        is_other_version = False
+        other_fold: int | None = None
         try:
             with open_reader(path) as reader:
-                is_sound = _is_intact(reader)
-                is_other_version = is_sound and needs_rebuild(reader)
-                if is_sound and not is_other_version:
-                    manifest = read_manifest(reader)
-                    return _Readable(path, manifest, _start_ns(reader, manifest))
+                if _is_intact(reader):
+                    if not needs_rebuild(reader):
+                        manifest = read_manifest(reader)
+                        return _Readable(path, manifest, _start_ns(reader, manifest))
+                    other_fold = max(run.fold for run in reader.runs())
         except RecordingError as error:
             if not error.is_damaged:
                 raise
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
-        return self._repair(path, now_ns, is_other_version=is_other_version)
+        return self._repair(path, now_ns, other_fold)
 
-    def _repair(self, path: Path, now_ns: int, *, is_other_version: bool) -> _Readable:
+    def _repair(self, path: Path, now_ns: int, other_fold: int | None) -> _Readable:
+        """`other_fold` is the latest version of the fold in an intact recording; None for a damaged one."""
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
         rebuilt = rebuild(path, target, Creator(program_version(), now_ns))
         with open_reader(target) as reader:
             found = _Readable(target, rebuilt.manifest, _start_ns(reader, rebuilt.manifest))
-        reason = f"{path} {'was recorded by another version of Helios Desktop' if is_other_version else 'is damaged'}."
+        if other_fold is not None and not rebuilt.lost:
+            return replace(found, sentence=_LATER) if other_fold > FOLD_VERSION else replace(found, remark=_EARLIER)
+        reason = f"{path} is damaged."
         if rebuilt.lost:
             reason = (
                 f"{path} is damaged: at least {rebuilt.lost} message could not be read, and is shown as a gap."

@@ -14,6 +14,7 @@ from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError
 from helios_desktop.core.cluster.diff import Difference, FactChange, FactKind, difference
 from helios_desktop.core.cluster.event_log import AROUND_NS, MAX_EXAMINED, NOTABLE, EventLog, RelatedEvent, most_related
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series, with_leading_gap
 from helios_desktop.core.cluster.state import ClusterState
@@ -143,12 +144,17 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
 
 
 def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
-    """Return the last checkpoint of the run at or before `seq`; None if there is none that this version can read."""
+    """Return the last checkpoint of the run at or before `seq`; None if there is none that this version can read.
+
+    One of another version is used only if the observations before it are missing.
+    """
     row = reader.checkpoint(seq, FOLD_VERSION)
     if row is None or row.run != run.id:
+        row = reader.start_checkpoint(run, seq)
+    if row is None:
         return None
     try:
-        return restore(row.state), row
+        return (restore if row.fold == FOLD_VERSION else restore_foreign)(row.state), row
     except CheckpointError:
         return None  # the observations are still there
 

@@ -1,0 +1,68 @@
+"""Continues from a checkpoint that another version of the fold has made.
+
+A part of a recording, and what a recorder passes on, begin in the middle of a run. What a server reports only once,
+such as its kind and its member list, is then only in the checkpoint. The conclusions in there mean nothing to this
+version. But each fact has its observation beside it, and those are folded again.
+
+So all versions must keep `now_ns` and `observers` in the state, and the `source` of each observer.
+"""
+
+import zlib
+from collections.abc import Iterator
+from contextlib import suppress
+from typing import Annotated, Any, Final
+
+import msgspec
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, MAX_TIME_NS, CheckpointError
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.compression import decompress
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation
+from helios_desktop.core.sources.registry import SOURCES
+
+_MAX_OBSERVATIONS: Final = 5_000
+"""Far more than a real state has. A manipulated one could have millions."""
+
+
+class _AnyState(Struct):
+    now_ns: Annotated[int, Meta(ge=0, le=MAX_TIME_NS)]
+    observers: dict[str, dict[str, Any]]
+
+
+def restore_foreign(stored: bytes) -> ClusterState:
+    """Return a state that knows the servers and their last reports, but no past. Raises `CheckpointError`."""
+    try:
+        read = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES), type=_AnyState)
+        found = dict.fromkeys(one for one in _observations_in(read.observers) if 0 <= one.received_ns <= read.now_ns)
+    except (zlib.error, *DECODE_ERRORS) as error:
+        raise CheckpointError(str(error)) from None
+    observations = sorted(found, key=lambda one: one.received_ns)[-_MAX_OBSERVATIONS:]
+    state = ClusterState()
+    for observation in observations:
+        name = observation.observer
+        if name not in state.observers:
+            source = read.observers.get(name, {}).get("source", "")
+            if not isinstance(source, str) or source not in SOURCES:
+                raise CheckpointError(f"unknown source: {source!r}")
+            change = ConnectionChange(Phase.IDLE, source=source)
+            state, _events = fold(state, connection_observation(name, 0, observation.received_ns, change))
+        state, _events = fold(state, observation)
+    # Most observations between these are missing: nothing was seen steadily, and no outage or incident is proved.
+    observers = {
+        name: one if one.steady_ns is None else replace(one, steady_ns=one.last_status_ns)
+        for name, one in state.observers.items()
+    }
+    return ClusterState(now_ns=read.now_ns, observers=observers, members=state.members, nodes=state.nodes)
+
+
+def _observations_in(value: object) -> Iterator[Observation]:
+    if isinstance(value, dict) and {"observer", "received_ns", "kind"} <= value.keys():
+        with suppress(msgspec.ValidationError):  # a kind that only a later version knows
+            yield msgspec.convert(value, Observation)
+        return
+    for item in value.values() if isinstance(value, dict) else value if isinstance(value, list) else ():
+        yield from _observations_in(item)
