@@ -105,6 +105,7 @@ class Cause(StrEnum):
     REVOKED = "revoked"  # close code 4403: the session was ended, or the user lost the role
     TOO_SLOW = "too_slow"  # close code 4408: we read too slowly, and messages were dropped
     TOO_MANY = "too_many"  # close code 4429: we sent too many messages
+    UPDATE_NEEDED = "update_needed"  # close code 4426: the recorder has a later version
     SILENT = "silent"  # no data and no response to pings
     HUB_NOT_RUNNING = "hub_not_running"  # connected, but no response even to the first ping (wire.md §2)
     RAFT_NOT_ENABLED = "raft_not_enabled"  # pongs but no status, and REST reports why

@@ -52,6 +52,7 @@ _KINDS: Final = {
     Cause.NOT_ADMIN: FailureKind.NOT_ADMIN,
     Cause.LOGIN_EXPIRED: FailureKind.CREDENTIALS_REFUSED,
     Cause.REVOKED: FailureKind.CREDENTIALS_REFUSED,
+    Cause.UPDATE_NEEDED: FailureKind.NO_STATUS,
     Cause.HUB_NOT_RUNNING: FailureKind.NO_STATUS,
     Cause.RAFT_NOT_ENABLED: FailureKind.NO_STATUS,
     Cause.NO_STATUS: FailureKind.NO_STATUS,

@@ -34,7 +34,7 @@ from helios_desktop.core.monitor.allowance import (
 )
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.polling import messages_to_poll
-from helios_desktop.core.monitor.relay import PROTOCOL
+from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.registry import SOURCES
@@ -229,7 +229,7 @@ class MemberSessions:
             on_members=self._watch_members,
             earlier=self._recalled.get(name),
             may_try=lambda: self._spend_one(self._tries, "addresses of members to try"),
-            relay_protocol=PROTOCOL if len(self._owner.config.addresses) == 1 and node is None else "",
+            relay_protocols=OFFERED_PROTOCOLS if len(self._owner.config.addresses) == 1 and node is None else (),
             on_relayed=self._on_relayed,
         )
         return SOURCES[address.source].open_session(self._owner.config.endpoint(address), options)

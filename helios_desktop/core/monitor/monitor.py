@@ -26,8 +26,9 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
 from helios_desktop.core.cluster.event_log import DEFAULT_CAPACITY, EventLog
+from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
 from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
@@ -427,7 +428,10 @@ class Monitor:
     def continue_from(self, checkpoint: Checkpoint) -> bool:
         """Adopt the state of another process. Return False if it is invalid."""
         try:
-            state, series = restore(checkpoint.state), restore_series((checkpoint.samples,))
+            if checkpoint.fold == FOLD_VERSION:
+                state, series = restore(checkpoint.state), restore_series((checkpoint.samples,))
+            else:
+                state, series = restore_foreign(checkpoint.state), SeriesStore()
         except (CheckpointError, SamplesError) as error:
             _log.error("the gateway's checkpoint is invalid: %s", error)
             return False

@@ -2,8 +2,12 @@
 
 A client first gets a checkpoint: the state at that moment, and the latest samples of the graphs. Then it gets every
 observation, and folds it like the gateway does.
+
+A later version can fold the observations of an earlier one, but not the reverse. So the client names its version of the
+fold in the WebSocket subprotocol, and the gateway tells an earlier one to update.
 """
 
+import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
@@ -21,8 +25,16 @@ from helios_desktop.core.model.report import safe_name
 from helios_desktop.core.sources.address import short_name
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
-"""The WebSocket subprotocol. A gateway with another version of the fold sends the messages of one node instead."""
+OFFERED_PROTOCOLS: Final = (PROTOCOL, "helios-observations-35")
+"""A gateway of version 0.1.0 accepts only its own, and would send the messages of one node instead."""
+_ANY_PROTOCOL: Final = re.compile(r"helios-observations-([0-9]{1,9})")
 _MAX_LABEL: Final = 16
+
+
+def fold_version_of(protocol: str) -> int:
+    """Return the version of the fold that a subprotocol names; 0 if it is not one for observations."""
+    match = _ANY_PROTOCOL.fullmatch(protocol)
+    return 0 if match is None else int(match[1])
 
 
 @dataclass(frozen=True)

@@ -79,6 +79,10 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         "Disconnected: rate limit exceeded.",
         "It reconnects after a pause. If it persists, please report this bug.",
     ),
+    Cause.UPDATE_NEEDED: (
+        "This program is older than the recorder.",
+        "Update Helios Desktop on this machine. Until then, use the recorder's web page.",
+    ),
     Cause.SILENT: (
         "Connection timed out: no data and no reply to pings.",
         "Check the network path to the {server}, and that it is running.",

@@ -23,6 +23,7 @@ from helios_desktop.core.sources.proxies import proxy_of
 from helios_desktop.core.sources.redaction import Redactor
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.sources.tls_diagnosis import diagnose, diagnose_closed
+from helios_desktop.core.system.version import PROGRAM, program_version
 
 CONNECT_TIMEOUT_S: Final = 10.0
 _READ_BYTES: Final = 256 * 1024
@@ -50,7 +51,7 @@ class HttpClient:
         self.redactor = Redactor(endpoint.credentials.password, endpoint.credentials.token)
         self._address = address
         self._tls = endpoint.tls
-        headers = {hdrs.USER_AGENT: "helios-desktop"}
+        headers = {hdrs.USER_AGENT: f"{PROGRAM}/{program_version()}"}
         if address.server_name != address.host:
             headers[hdrs.HOST] = replace(address, host=address.server_name).host_and_port
 

@@ -29,6 +29,7 @@ _NEEDS_USER: Final = frozenset(
         Cause.PLAIN_TEXT,
         Cause.LOGIN_EXPIRED,
         Cause.REVOKED,
+        Cause.UPDATE_NEEDED,
         Cause.SSH_DENIED,
         Cause.SSH_HOST_KEY,
         Cause.SSH_CANCELLED,

@@ -102,7 +102,7 @@ class SessionOptions:
     earlier:        the member that had this address at an earlier time. If another server has it now, the session
                     is rejected: it sends no password and observes nothing
     may_try:        must be asked before each connection that only tries an address from a member list
-    relay_protocol: the subprotocol of gateways that pass on their observations; such messages go to `on_relayed`
+    relay_protocols: the subprotocols of gateways that pass on their observations; such messages go to `on_relayed`
     """
 
     name: str
@@ -118,7 +118,7 @@ class SessionOptions:
     on_members: Callable[[Mapping[str, Address]], None] = lambda _members: None
     earlier: Identity | None = None
     may_try: Callable[[], bool] = lambda: True
-    relay_protocol: str = ""
+    relay_protocols: tuple[str, ...] = ()
     on_relayed: Callable[[str], None] = lambda _text: None
 
 

@@ -315,6 +315,7 @@ OPERATIONS: Final = (
             **_TOKEN_ERRORS,
             204: "Nothing was recorded in this time",
             400: "The time range is missing or invalid",
+            426: "The client is a version of Helios Desktop that cannot read the recording",
             500: "The recording cannot be read",
             503: "The queue of requests is full, or too slow: repeat the request after Retry-After",
         },

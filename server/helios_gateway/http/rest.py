@@ -24,6 +24,7 @@ from helios_desktop.core.sources.helios.rest import (
     RefreshRequest,
 )
 from helios_desktop.core.sources.source import MAX_RECORDING_NS
+from helios_desktop.core.system.version import PROGRAM, program_version
 from helios_gateway.accounts.accounts import LoginFailure
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
@@ -230,6 +231,9 @@ class RecordingRoute:
     async def _send(self, request: web.Request) -> web.StreamResponse:
         claims = authorize(request, self._auth, self._access.can_watch)
         http_protocol.require_method(request, "GET")
+        if request.headers.get(hdrs.USER_AGENT) == PROGRAM:
+            # Only version 0.1.0 sends no number. It would find no incident in a part of a later version's recording.
+            return http_protocol.text(426, f"update this client to Helios Desktop {program_version()}")
         times = [request.query.get(name, "") for name in ("since", "until")]
         since_ns, until_ns = (int(text) if _TIME.fullmatch(text) else 0 for text in times)
         if not 0 < until_ns - since_ns <= MAX_RECORDING_NS:

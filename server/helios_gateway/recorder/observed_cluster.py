@@ -376,7 +376,7 @@ class ObservedCluster:
         if self._has_failed or time.monotonic() < self._unstable_until_s:
             checks[Check.OBSERVING] = checks[Check.RECORDING] = "Internal error. The log has the details."
         if self._stream is not None:
-            checks[Check.SHARING] = self._stream.problem
+            checks[Check.SHARING] = self._stream.problem or self._stream.version_problem
         return ClusterReadiness(checks, notifier.due_counts, state.health, state.open_incidents)
 
     def overview(self) -> dict[str, Any] | None:

@@ -23,6 +23,8 @@ NODE_REMOVED: Final = 4404
 TOO_SLOW: Final = 4408
 """The client read so slowly that messages were dropped."""
 NO_PONG: Final = 4409
+UPDATE_NEEDED: Final = 4426
+"""Like HTTP 426: the client is too old for the observations of this version."""
 TOO_MANY: Final = 4429
 """The client exceeded its message rate."""
 _FLUSH_MARKER: Final = b"\x00\x00\xff\xff"

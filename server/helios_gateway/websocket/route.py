@@ -9,6 +9,7 @@ from aiohttp import HttpVersion11, hdrs, web
 from websockets.frames import Opcode
 
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.relay import fold_version_of
 from helios_desktop.core.sources.helios.rest import SOCKET_PATH
 from helios_desktop.core.sources.helios.subscription import (
     Ignored,
@@ -18,6 +19,7 @@ from helios_desktop.core.sources.helios.subscription import (
     Unsubscribe,
     decode_request,
 )
+from helios_desktop.core.system.version import program_version
 from helios_gateway.accounts.auth import AuthService, TokenClaims
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, header_token
@@ -28,7 +30,7 @@ from helios_gateway.backend import LEADER
 from helios_gateway.websocket import frames
 from helios_gateway.websocket.fanout import INVALID_SINCE, Client, ResumePoint, parse_since
 from helios_gateway.websocket.frame_parser import FrameParser, ParseQueue, ProtocolError, close_code_of
-from helios_gateway.websocket.frames import TOO_BIG, TOO_MANY, pong_frame
+from helios_gateway.websocket.frames import TOO_BIG, TOO_MANY, UPDATE_NEEDED, pong_frame
 from helios_gateway.websocket.hub import OVERVIEW, WHOLE_CLUSTER, Hub
 
 _ACCEPT_SUFFIX: Final = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
@@ -60,9 +62,6 @@ class SocketRoute:
         self._limits = client_limits.limits
         self._is_deflating = is_deflating
         self._queue = ParseQueue()
-        self._node_by_protocol = {OVERVIEW_PROTOCOL: OVERVIEW}
-        if self._cluster.observations_protocol:
-            self._node_by_protocol[self._cluster.observations_protocol] = WHOLE_CLUSTER
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Register the route."""
@@ -70,10 +69,10 @@ class SocketRoute:
 
     async def _serve(self, request: web.Request) -> web.StreamResponse:
         claims = self._authorize(request)
-        protocol = next((name for name in _protocols(request) if name in self._node_by_protocol), "")
+        protocol = self._choose_protocol(request)
         node = request.query.get("node") or self._node
         if protocol:
-            node = self._node_by_protocol[protocol]
+            node = OVERVIEW if protocol == OVERVIEW_PROTOCOL else WHOLE_CLUSTER
         elif not self._cluster.members() and (node or "since" in request.query):
             return http_protocol.retry_later(503, "The cluster has not reported its nodes yet", 1.0)
         elif not node:
@@ -97,6 +96,14 @@ class SocketRoute:
             response = _upgrade_response(request, protocol, is_deflated=is_deflated)
             who = f"{claims.username} at {address}"
             return await self._open(request, response, claims, node, since, who, is_deflated=is_deflated)
+
+    def _choose_protocol(self, request: web.Request) -> str:
+        """Return the subprotocol of the web page, or the latest one for observations; "" if neither is offered."""
+        offered = _protocols(request)
+        if OVERVIEW_PROTOCOL in offered:
+            return OVERVIEW_PROTOCOL
+        latest = max(offered, key=fold_version_of)
+        return latest if self._cluster.observations_protocol and fold_version_of(latest) else ""
 
     async def _open(
         self,
@@ -129,7 +136,12 @@ class SocketRoute:
             lambda: self._hub.leave(client),
             is_deflating=is_deflated,
         )
-        self._hub.add(client, since)
+        client_fold = fold_version_of(response.headers.get(hdrs.SEC_WEBSOCKET_PROTOCOL, ""))
+        if 0 < client_fold < fold_version_of(self._cluster.observations_protocol):
+            # Not an HTTP error: a client takes that for a proxy that blocks WebSockets, and polls one node instead.
+            self._hub.end(client, UPDATE_NEEDED, f"update this client to Helios Desktop {program_version()}")
+        else:
+            self._hub.add(client, since)
         try:
             # `Connections` creates only protocols of this type.
             cast("HttpConnection", request.protocol).become_socket(reader)

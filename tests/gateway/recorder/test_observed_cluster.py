@@ -17,6 +17,7 @@ import pytest
 
 from helios_desktop.cli.commands.fetch import FetchOptions, fetch
 from helios_desktop.cli.overview import show_overview
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.series import new_samples
 from helios_desktop.core.cluster.state import assess
@@ -35,6 +36,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.notifications import Notification
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
+from helios_desktop.core.recordings import live_recorder
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address import short_name
 from helios_desktop.core.sources.address_parser import parse_address
@@ -42,9 +44,10 @@ from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, RECORDING_PATH
 from helios_desktop.core.sources.source import Endpoint
 from helios_desktop.core.system.tasks import in_background
+from helios_desktop.core.system.version import program_version
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.config.schema import ClusterSettings
@@ -233,6 +236,35 @@ async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> Non
             await observed.nodes.apply(Stop(leader))
             await until(lambda: any(one.node == leader for one in monitor.state.open_incidents))
             assert monitor.state.health.leader != leader
+
+
+async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
+    observed: Observed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    observed.cluster.observations_protocol = f"helios-observations-{FOLD_VERSION - 1}"
+    monkeypatch.setattr(live_recorder, "FOLD_VERSION", FOLD_VERSION - 1)
+    monkeypatch.delattr("helios_desktop.core.monitor.monitor.restore")
+    async with observed.serving(), watching(observed.url) as monitor:
+        await until(lambda: assess(monitor.state).level is Health.HEALTHY)
+        assert monitor.is_relayed
+        assert monitor.state.health.leader == observed.cluster.main_node()
+
+
+async def test_desktop_app_is_told_to_update_by_a_later_gateway(observed: Observed) -> None:
+    observed.cluster.observations_protocol = f"helios-observations-{FOLD_VERSION + 1}"
+    async with observed.serving(), watching(observed.url) as monitor:
+        await until(lambda: any(one.cause is Cause.UPDATE_NEEDED for one in monitor.state.observers.values()))
+        (observer,) = monitor.state.observers.values()
+        assert f"update this client to Helios Desktop {program_version()}" in observer.detail
+        assert assess(monitor.state).level is Health.UNKNOWN
+        assert not monitor.state.members
+
+
+async def test_version_0_1_is_told_to_update_instead_of_getting_a_recording(observed: Observed) -> None:
+    async with observed.serving(), aiohttp.ClientSession(headers={"User-Agent": "helios-desktop"}) as http:
+        login = {"Authorization": f"Bearer {await log_in(http, observed.url)}"}
+        async with http.get(f"{observed.url}{RECORDING_PATH}?since=1&until=2", headers=login) as response:
+            assert (response.status, "update this client" in await response.text()) == (426, True)
 
 
 async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:

@@ -63,6 +63,7 @@ _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
     4403: Cause.REVOKED,
     4408: Cause.TOO_SLOW,
+    4426: Cause.UPDATE_NEEDED,
     4429: Cause.TOO_MANY,
 }
 """Close codes of the demo gateway. All others, 1001 (going away) too, say only that it closed."""
@@ -150,8 +151,7 @@ class HeliosSession:
         self._on_observation = options.on_observation
         self._on_relayed = options.on_relayed
         self._now_ns = options.now_ns
-        protocols = (options.relay_protocol,) if options.relay_protocol else ()
-        self._create_client = partial(GatewayClient, endpoint, node=options.node, protocols=protocols)
+        self._create_client = partial(GatewayClient, endpoint, node=options.node, protocols=options.relay_protocols)
         self._connection = Connection(
             rng=options.rng,
             topics=options.topics,

@@ -35,6 +35,7 @@ from helios_gateway.recorder.nats.client import FAILURES, REQUEST_S, RETRY_S, Na
 from helios_gateway.recorder.nats.lease import Lease
 from helios_gateway.recorder.nats.local import Announce, Replica
 from helios_gateway.recorder.nats.messages import MAX_SKEW_NS, MessageStream, OvertakenError, check_times
+from helios_gateway.recorder.nats.other_versions import OtherVersions
 from helios_gateway.recorder.nats.recordings import SharedRecordings
 from helios_gateway.recorder.nats.shared_alerts import SharedAlerts
 from helios_gateway.recorder.nats.storage import Key, SharingError, shared_name
@@ -71,6 +72,11 @@ class SharedStream:
     def problem(self) -> str:
         """Why this gateway observes alone, and what to do; "" while it does not."""
         return self._problem if self._replica is not None and self._replica.is_alone else ""
+
+    @property
+    def version_problem(self) -> str:
+        """Which gateway to update, if one of another version watches the same cluster; otherwise ""."""
+        return "" if self._session is None else self._session.versions.problem
 
     @property
     def is_holder(self) -> bool:
@@ -146,6 +152,7 @@ class _SharingAttempt:
         self._lease = Lease(Key(quick, f"{name}-{FOLD_VERSION}-lease", "holder", replicas), connection.on_error)
         self._alerts = SharedAlerts(Key(jetstream, f"{name}-alerts", "log", replicas), notifier)
         self.recordings = SharedRecordings(jetstream, name, replicas)
+        self.versions = OtherVersions(jetstream, cluster)
         self._silent_s = 0
         self._unshared_s = 0
         self.is_holder = False
@@ -178,7 +185,7 @@ class _SharingAttempt:
         if self._replica.is_alone:
             self._silent_s = self._unshared_s = 0
         await self._exchange_alerts()
-        await run_until_first_end(self._keep_alerts_shared(), self._take_turns())
+        await run_until_first_end(self._keep_alerts_shared(), self._take_turns(), self.versions.watch())
 
     async def _exchange_alerts(self) -> None:
         while True:
