@@ -22,7 +22,6 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation
-from helios_desktop.core.sources.registry import SOURCES
 
 _MAX_OBSERVATIONS: Final = 5_000
 """Far more than a real state has. A manipulated one could have millions."""
@@ -46,10 +45,10 @@ def restore_foreign(stored: bytes) -> ClusterState:
         name = observation.observer
         if name not in state.observers:
             source = read.observers.get(name, {}).get("source", "")
-            if not isinstance(source, str) or source not in SOURCES:
-                raise CheckpointError(f"unknown source: {source!r}")
-            change = ConnectionChange(Phase.IDLE, source=source)
+            change = ConnectionChange(Phase.IDLE, source=str(source))
             state, _events = fold(state, connection_observation(name, 0, observation.received_ns, change))
+            if name not in state.observers or state.observers[name].source != source:
+                raise CheckpointError(f"unknown source: {source!r}")
         state, _events = fold(state, observation)
     # Most observations between these are missing: nothing was seen steadily, and no outage or incident is proved.
     observers = {

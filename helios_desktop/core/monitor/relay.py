@@ -4,7 +4,7 @@ A client first gets a checkpoint: the state at that moment, and the latest sampl
 observation, and folds it like the gateway does.
 
 A later version can fold the observations of an earlier one, but not the reverse. So the client names its version of the
-fold in the WebSocket subprotocol, and the gateway tells an earlier one to update.
+fold in the WebSocket subprotocol, and the gateway asks an earlier one to update.
 """
 
 import re

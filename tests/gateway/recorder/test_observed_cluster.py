@@ -250,7 +250,7 @@ async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
         assert monitor.state.health.leader == observed.cluster.main_node()
 
 
-async def test_desktop_app_is_told_to_update_by_a_later_gateway(observed: Observed) -> None:
+async def test_desktop_app_is_asked_to_update_by_a_later_gateway(observed: Observed) -> None:
     observed.cluster.observations_protocol = f"helios-observations-{FOLD_VERSION + 1}"
     async with observed.serving(), watching(observed.url) as monitor:
         await until(lambda: any(one.cause is Cause.UPDATE_NEEDED for one in monitor.state.observers.values()))
@@ -260,7 +260,7 @@ async def test_desktop_app_is_told_to_update_by_a_later_gateway(observed: Observ
         assert not monitor.state.members
 
 
-async def test_version_0_1_is_told_to_update_instead_of_getting_a_recording(observed: Observed) -> None:
+async def test_version_0_1_is_asked_to_update_instead_of_getting_a_recording(observed: Observed) -> None:
     async with observed.serving(), aiohttp.ClientSession(headers={"User-Agent": "helios-desktop"}) as http:
         login = {"Authorization": f"Bearer {await log_in(http, observed.url)}"}
         async with http.get(f"{observed.url}{RECORDING_PATH}?since=1&until=2", headers=login) as response:
