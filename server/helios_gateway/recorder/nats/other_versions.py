@@ -1,4 +1,4 @@
-"""Notices gateways of another version. Each version of the fold has its own stream, so they do not share one."""
+"""Notices recorders of another version. Each version of the fold has its own stream, so they do not share one."""
 
 import asyncio
 import logging
@@ -21,7 +21,7 @@ _log = logging.getLogger(__name__)
 
 
 class OtherVersions:
-    """Watches the streams of one cluster. `problem` says which gateway to update; "" while all have one version."""
+    """Watches the streams of one cluster. `problem` says which recorder to update; "" while all have one version."""
 
     def __init__(self, jetstream: JetStreamContext, cluster: str) -> None:
         self._jetstream = jetstream
@@ -60,5 +60,5 @@ def _advice(folds: list[int]) -> str:
         return ""
     effect = "so each observes alone, and an alert can come twice"
     if max(folds) > FOLD_VERSION:
-        return f"Another gateway has a later version, {effect}. Update this one, which has {program_version()}."
-    return f"Another gateway has an earlier version, {effect}. Update it to {program_version()}."
+        return f"Another recorder has a later version, {effect}. Update this one, which has {program_version()}."
+    return f"Another recorder has an earlier version, {effect}. Update it to {program_version()}."

@@ -75,7 +75,7 @@ class SharedStream:
 
     @property
     def version_problem(self) -> str:
-        """Which gateway to update, if one of another version watches the same cluster; otherwise ""."""
+        """Which recorder to update, if one of another version watches the same cluster; otherwise ""."""
         return "" if self._session is None else self._session.versions.problem
 
     @property
