@@ -164,7 +164,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
 
 
 def _capitalized(text: str, incident: Incident) -> str:
-    return as_sentence(incident.worded(text), incident.node).removesuffix(".")
+    return as_sentence(text, incident.node).removesuffix(".")
 
 
 def _words(incident: Incident) -> dict[str, str]:
@@ -256,13 +256,13 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         parts.append((slow_ns, f"{slow} for {about} {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
         verb = outage.verb if outage.shortest_ns else "perhaps paused"
-        where = "" if outage.is_proved else " on the members that responded"
+        where = "" if outage.is_proved else " on the observed members"
         verb = "no leader" if incident.is_logged and outage.is_leaderless else verb
         parts.append((outage.began_ns[1], f"{verb} for {outage.text}{where}"))
     elif incident.saw_outage:
         return Statement("Stopped at times.", "That outage belongs to another incident.")
     if parts:
-        what = as_sentence(incident.worded(", then ".join(text for _at_ns, text in sorted(parts))))
+        what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
         return Statement(what, "" if outage is None else _outage_note(outage, incident, is_lasting=is_lasting))
     if incident.cause == "stopped" and not incident.is_probable and votes is not None and not votes.left:
         return Statement("Stopped while no member ran.")
@@ -333,7 +333,7 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
     last = [mark(over_ns, _last_mark(incident, rule))] if rule.ends and over_ns is not None else []
     marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()
     if outage is not None and outage.shortest_ns:
-        where = "" if outage.is_proved else incident.worded("on the members that responded")
+        where = "" if outage.is_proved else "on the observed members"
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
         again = "There was a leader again" if incident.is_logged and outage.is_leaderless else again
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):
@@ -391,7 +391,7 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
         alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
     lines: list[EvidenceLine] = []
     for first, *others in alike.values():
-        what, stop, more = in_past_tense(incident.worded(first.text), (*incident.nodes, *state.members)).partition(". ")
+        what, stop, more = in_past_tense(first.text, (*incident.nodes, *state.members)).partition(". ")
         if names := sorted({one.node for one in others} - {first.node, ""}):
             more = f"{more} The same goes for {members_text(names)}.".lstrip()
         line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message)

@@ -48,7 +48,6 @@ from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, Nod
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import in_log_terms
 from helios_desktop.core.model.timestamps import NS
 
 _LEVELS: Final = (Health.CRITICAL, Health.DEGRADED, Health.UNKNOWN, Health.HEALTHY)
@@ -281,8 +280,6 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
         tolerance = 0
     level, headline, detail = sum_up(facts, findings, tolerance)
-    if evidence.capabilities.has_hindsight:
-        headline, detail = in_log_terms(headline), in_log_terms(detail)
     reasons = [Reason(one.text, one.level, next(iter(one.nodes), ""), one.evidence) for one in findings]
     explained = {node for one in findings if one.level is not Health.HEALTHY for node in one.nodes}
     reasons += (one.reason for one in members.values() if one.reason and not (one.is_lost and one.id in explained))
@@ -335,8 +332,7 @@ def _leader_events(before: ClusterState, after: ClusterState, observation: Obser
     is_leaderless = outage is not None and outage.is_leaderless and after.health.leader is None
     if old is not None and is_leaderless and not was_leaderless:
         member = after.health.members.get(old.leader)
-        reason = "it was removed" if member is None else "no member that responds has a leader"
-        reason = in_log_terms(reason) if after.has_hindsight else reason
+        reason = "it was removed" if member is None else "no observed member has a leader"
         event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, None)
         yield replace(event, after_ns=began_ns)
     new = after.leaderships[-1] if after.health.leader is not None else None

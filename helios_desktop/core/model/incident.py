@@ -8,7 +8,7 @@ from msgspec import Struct
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.sentences import as_sentence, in_log_terms
+from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
@@ -25,7 +25,7 @@ class Outage(Struct, frozen=True, gc=False):
     lasted_ns:     it certainly lasted until then
     ended_ns:      it was over by then; None while it lasts
     is_leaderless: there was no leader. Otherwise there was one, which committed nothing
-    is_proved:     False if it is only known for the members that responded, while the others could form a quorum
+    is_proved:     False if it is only known for the observed members, while the others could form a quorum
     is_begin_seen: False if it may have begun before `began_ns`, when the monitor could not see the cluster
     had_leader:    there was a leader for seconds of it, even if it ended with an election
     is_refused:    an alarm refused the writes. They are still committed to the log, but not applied
@@ -81,7 +81,7 @@ class Outage(Struct, frozen=True, gc=False):
     def phrase(self) -> str:
         """What it meant for writes, such as `writes were stopped for 0.9 to 2.1 s`."""
         if not self.is_proved:
-            return f"the members that responded could not write for {self.text}"
+            return f"the observed members could not write for {self.text}"
         if self.ended_ns is None:
             return f"writes have been {self.verb} for {self.text}"
         what = f"were {self.verb}" if self.shortest_ns else "may have paused"
@@ -90,7 +90,7 @@ class Outage(Struct, frozen=True, gc=False):
     @property
     def leaderless_phrase(self) -> str:
         """What logs prove of it. Writes can have been stopped for longer, while there was a leader."""
-        return f"{'there was' if self.is_proved else 'the members that responded had'} no leader for {self.text}"
+        return f"{'there was' if self.is_proved else 'the observed members had'} no leader for {self.text}"
 
 
 class Ending(StrEnum):
@@ -253,11 +253,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             )
             parts = [part for part in parts if not phrase.startswith(part)]
             parts.append(phrase + (f" (the longest of {self.outages})" if self.outages > 1 else ""))
-        return self.worded("; ".join(parts))
-
-    def worded(self, text: str) -> str:
-        """Return a text about it in the terms that fit how it is known."""
-        return in_log_terms(text) if self.is_logged else text
+        return "; ".join(parts)
 
     def record(self) -> dict[str, object]:
         """Return the JSON object."""

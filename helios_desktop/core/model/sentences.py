@@ -50,22 +50,6 @@ _VERB: Final = re.compile(
     r"(?<![^ ])(?<!\bnot )(?<!\bto )(?<!\bcan )(?<!\bcannot )(?<!\bmay )"
     r"(?<!\bwould )[a-z]+(?=[,.:]?(?: |$))"
 )
-_LOG_TERMS: Final = {
-    "members that responded": "members whose logs were read",
-    "members that respond": "members whose logs were read",
-    "no member that responds has a leader": "the logs show no leader",
-    " and from the monitor": "",
-    "stopped responding": "stopped taking part",
-    "responded again": "took part again",
-    "Responses became late": "The delays began",
-    "Responses were on time again": "The delays ended",
-    "the same from here": "the same in these logs",
-    "may have been a planned transfer or an election after a short pause, which would look the same": (
-        "follows from no fault that the logs show"
-    ),
-    "reports that it leads": "leads",
-}
-"""What the sentences about a live cluster say, and what is true if it is only known from logs."""
 
 
 def as_sentence(phrase: str, name: str = "") -> str:
@@ -99,10 +83,3 @@ def in_past_tense(text: str, names: Collection[str] = ()) -> str:
     """
     own, mark, quoted = text.partition("“")
     return _VERB.sub(lambda word: word[0] if word[0] in names else _PAST.get(word[0], word[0]), own) + mark + quoted
-
-
-def in_log_terms(text: str) -> str:
-    """Return a sentence about a cluster without the words for a monitor and its requests."""
-    for live, logged in _LOG_TERMS.items():
-        text = text.replace(live, logged)
-    return text

@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live, types
 
-NO_LEADER = "no member that responds has a leader"
+NO_LEADER = "no observed member has a leader"
 
 
 def test_three_reports_are_merged_with_one_leader_event() -> None:

@@ -70,7 +70,7 @@ def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
     outage = Outage((ns(100), ns(101)), ns(END_S), is_proved=False)
     found = story(incident("unreachable", "node2", 100, outage=outage))
     title, reason = headline(found)
-    assert title == f"The members that responded could not write for {outage.text}"
+    assert title == f"The observed members could not write for {outage.text}"
     assert reason.endswith("At the end of this report, it was not resolved.")
     assert printed(found)[0].endswith(f"{title}.")
 

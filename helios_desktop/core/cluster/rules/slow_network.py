@@ -37,8 +37,8 @@ RULE = Rule(
     active="{nodes} {is} {probably}slow to respond",
     resolved="{nodes} {was} {probably}slow to respond{duration}",
     why="messages to and from {who} {probably}arrive late",
-    begins="Responses became late",
-    ends="Responses were on time again",
+    begins="The delays began",
+    ends="The delays ended",
     advice=(
         Step("Check the network between {ends}.", "Heartbeats came too late.", "ping -c 20 {host}"),
         Step("Check the disk{pl} of {nodes}.", "A slow disk delays responses as well.", ON_HOST + "iostat -x 1 5"),

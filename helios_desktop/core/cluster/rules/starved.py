@@ -36,8 +36,8 @@ RULE = Rule(
     active="{nodes} {is} {probably}starved of CPU",
     resolved="{nodes} {was} {probably}starved of CPU{duration}",
     why="{who} {probably}get{s} too little processor time, and {is} late even without using the disk",
-    begins="Responses became late",
-    ends="Responses were on time again",
+    begins="The delays began",
+    ends="The delays ended",
     advice=(
         Step(
             "Check the load of {host},",

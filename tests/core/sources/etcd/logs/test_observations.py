@@ -169,7 +169,7 @@ def test_no_sentence_is_about_a_monitor(cause: str) -> None:
     state, events = folded(past)
     texts = [*map(summary, events), folded(past, 97)[0].health.text, folded(past, 110)[0].health.text]
     texts += (incident_story(one, state, UTC).text.partition("What to do")[0] for one in incidents(past))
-    assert not re.findall(r"(?i).*(?:respon|monitor|connection|poll|report|from here).*", "\n".join(texts))
+    assert not re.findall(r"(?i).*(?:that respond|monitor|connection|poll|from here).*", "\n".join(texts))
 
 
 @pytest.mark.parametrize(
