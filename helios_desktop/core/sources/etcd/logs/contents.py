@@ -124,4 +124,6 @@ def _missing_members(history: LogHistory) -> Iterator[str]:
 
 def _other_cluster(history: LogHistory) -> str:
     names = members_text([member.name for member in history.members if member.covered])
-    return f"Left out: the logs of {names} from another cluster ({history.cluster_id}). Open them separately."
+    # Two clusters often have the same member names.
+    where = "".join(f", as in {step.line.file}" for step in history.steps[:1])
+    return f"Left out: the logs of {names} from another cluster ({history.cluster_id}){where}. Open them separately."

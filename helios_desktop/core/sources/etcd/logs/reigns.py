@@ -9,7 +9,7 @@ from itertools import pairwise
 from typing import Final, TypeVar
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.entries import LineEntry, MemberIds, Says, as_id
+from helios_desktop.core.sources.etcd.logs.entries import LineEntry, MemberIds, Says, as_id, heartbeat_pause_ns
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, Span, merge_spans
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run, Stay, Timeline, Timers, read_timeline
@@ -150,9 +150,15 @@ class ClusterPast:
             slack_ns = self.timelines[stay.member].log.slack_ns
             if stay.first.says is Says.LEADER:
                 return stay.since_ns - slack_ns, stay.since_ns + slack_ns
-            if stay.ballot is not None:
+            if stay.ballot is not None and not self._has_just_woken(stay.member, stay.ballot.at_ns):
                 return stay.ballot.at_ns - DELAY_NS - slack_ns, stay.since_ns + slack_ns
         return None
+
+    def _has_just_woken(self, member: str, at_ns: int) -> bool:
+        """Return whether a leader is back from a pause. It then votes in an election that can be long over."""
+        entries = self.timelines[member].log.between(at_ns - NS, at_ns + NS)
+        pauses_ns = (heartbeat_pause_ns(entry) for entry in entries if entry.says is Says.LATE_HEARTBEAT)
+        return max(pauses_ns, default=0) > self.timers(member).shortest_ns
 
 
 class FaultTimes:

@@ -80,12 +80,14 @@ class Stops:
 
     def __init__(self, past: ClusterPast) -> None:
         self._past = past
-        self._closings: dict[str, list[LineEntry]] = defaultdict(list)
+        self._closings: dict[str, list[tuple[LineEntry, int]]] = defaultdict(list)
         self._probes: dict[str, list[LineEntry]] = defaultdict(list)
         self._lasting: dict[str, list[LineEntry]] = defaultdict(list)
         for timeline in past.timelines.values():
             self._collect(timeline)
-        for entries in (*self._closings.values(), *self._probes.values(), *self._lasting.values()):
+        for closings in self._closings.values():
+            closings.sort(key=lambda one: one[0].at_ns)
+        for entries in (*self._probes.values(), *self._lasting.values()):
             entries.sort(key=lambda entry: entry.at_ns)
         self.by_member = {member: self._of(member) for member in past.names}
         self.all = sorted((stop for own in self.by_member.values() for stop in own), key=lambda stop: stop.since_ns)
@@ -99,7 +101,7 @@ class Stops:
     def _collect(self, timeline: Timeline) -> None:
         for one in timeline.breaks:
             if closing := next((entry for entry in one.errors if _CLOSED.search(error_of(entry))), None):
-                self._closings[one.peer].append(closing)
+                self._closings[one.peer].append((closing, one.until_ns))
                 if min(one.until_ns, one.run.last_ns) - closing.at_ns > _RECONNECT_NS:
                     self._lasting[one.peer].append(closing)
         for entry in timeline.probes:
@@ -146,7 +148,7 @@ class Stops:
         if restart is None:
             return None
         last_ns, start = run.last_ns, restart.first
-        if closing := _first(self._closings[member], last_ns - DELAY_NS - slack_ns, start.at_ns):
+        if closing := self._closing(member, last_ns, start.at_ns, DELAY_NS + slack_ns):
             at_ns = max(closing.at_ns, last_ns)
             if not _REFUSED.search(error_of(closing)):
                 ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
@@ -157,10 +159,20 @@ class Stops:
         if stay is not None and stay.run is run and stay.left is None and (missed := self._missed(stay, ended)):
             ended, evidence = missed[0], [start, missed[1]]
         is_lost = len(evidence) > 1 and not (probe and _REFUSED.search(error_of(probe)))
-        since_ns = ended[1] if len(evidence) > 1 else max(last_ns, start.at_ns - NS)
+        since_ns = ended[1] if len(evidence) > 1 else start.at_ns
         return Downtime(
             member, ProcessEnd.MACHINE_LOST if is_lost else ProcessEnd.UNNOTICED, ended, since_ns, NEVER, evidence, run
         )
+
+    def _closing(self, member: str, last_ns: int, start_ns: int, margin_ns: int) -> LineEntry | None:
+        """Return the first connection that was closed after the last line of a process, and stayed so until the next.
+
+        A member that starts turns its peers away for a moment, and may log nothing afterwards.
+        """
+        closings = self._closings[member]
+        first = bisect_left(closings, last_ns - margin_ns, key=lambda one: one[0].at_ns)
+        last = bisect_right(closings, start_ns, key=lambda one: one[0].at_ns)
+        return next((entry for entry, until_ns in closings[first:last] if until_ns >= start_ns - margin_ns), None)
 
     def _missed(self, stay: Stay, silent: Span) -> tuple[Span, LineEntry] | None:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""

@@ -2,7 +2,7 @@
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
@@ -17,6 +17,8 @@ PROBE_NS: Final = 12 * NS
 """Peers are probed every 5 s, and a failure is reported every 5 s. The first report takes up to `FIRST_PROBE_NS`."""
 FIRST_PROBE_NS: Final = 45 * NS
 
+_MAX_TIMEOUT_NS: Final = 50 * NS
+"""etcd does not start with a longer election timeout."""
 _REPLAY_NS: Final = 2 * NS
 """Changes of the members so early in a log can be old ones, which a start replays."""
 _LEAVING: Final = frozenset(
@@ -189,7 +191,7 @@ def _read_process(timeline: Timeline, run: Run, entries: Sequence[LineEntry]) ->
             run.version = str(fields.get("etcd-version", ""))
             timeout_ns = duration_ns(fields.get("election-timeout"))
             heartbeat_ns = duration_ns(fields.get("heartbeat-interval"))
-            if 0 < heartbeat_ns < timeout_ns:
+            if 0 < heartbeat_ns < timeout_ns <= _MAX_TIMEOUT_NS:
                 timeline.timers = Timers(timeout_ns, timeout_ns, heartbeat_ns)
         elif entry.says is Says.RAFT_START:
             run.raft_start = entry
@@ -209,6 +211,9 @@ def _read_members(run: Run, entries: Sequence[LineEntry]) -> None:
             run.edits.append(entry)
         elif entry.says is Says.CONFIG and (config := read_config(entry.line)).voters:
             if not is_replayed:
+                # In etcd 3.5, the line about a promotion does not name the member.
+                before = run.changes[-1][1] if run.changes else run.config or config
+                run.edits += (replace(entry, says=Says.PROMOTED, peer=one) for one in before.learners & config.voters)
                 run.changes.append((entry, config))
             elif published is not None:
                 run.config = config

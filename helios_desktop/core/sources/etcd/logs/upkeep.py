@@ -11,7 +11,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
 from helios_desktop.core.sources.etcd.logs.reigns import ClusterPast, FaultTimes, Reign, in_series
-from helios_desktop.core.sources.etcd.logs.stops import Downtime, Stops
+from helios_desktop.core.sources.etcd.logs.stops import Downtime, ProcessEnd, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, is_deposed, is_split
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run
 
@@ -74,7 +74,8 @@ def _has_lost_quorum(reign: Reign) -> bool:
 def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     """Yield the crash loops and the rolling restarts."""
     for member, own in stops.by_member.items():
-        for series in _bursts([stop.fault(past) for stop in own], _CRASH_LOOP_RESTARTS, _CRASH_LOOP_NS):
+        faults = [stop.fault(past) for stop in own if not _is_of_whole_cluster(past, stops, stop)]
+        for series in _bursts(faults, _CRASH_LOOP_RESTARTS, _CRASH_LOOP_NS):
             count = sum(fault.until_ns is not None for fault in series)
             if count >= _CRASH_LOOP_RESTARTS:
                 yield replace(
@@ -94,6 +95,13 @@ def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
             text = "One member after the other was shut down and started again, which looks like maintenance."
             lines = tuple(stop.evidence[0].line for stop in row[:5])
             yield LoggedFault("rolling_restart", tuple(sorted(counts)), row[0].since_ns, row[-1].until_ns, text, lines)
+
+
+def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> bool:
+    """Return whether all other voters were stopped too, which does not suggest that this member crashes."""
+    others = past.config(stop.member, stop.since_ns).voters - {stop.member}
+    is_shared = all(stops.during(other, stop.ended[0], stop.until_ns + NS) for other in others)
+    return bool(others) and is_shared and stop.ending is not ProcessEnd.CRASHED
 
 
 def _is_rolling(one: Downtime, following: Downtime) -> bool:

@@ -35,6 +35,11 @@ TRUTHS: Final = {
     # The clock of cp3 is 0.8 s slow, the start of cp1 is missing, and all lines are in journald's envelope.
     "disk-and-quota": Truth(("leader_change",), (("18:37:40.83", None),)),
     "power-off-leader-slow-timeouts": Truth(("stopped n2",), (("09:06:16.67", None),)),
+    # The last leader was paused for 3 s, and then killed.
+    "slow-timeouts": Truth(
+        ("stopped m2", "frozen m1", "stopped m3"), (("10:08:57.12", None), ("10:09:28.14", None), ("10:10:00.25", None))
+    ),
+    "learner": Truth((*["membership_change"] * 3, "stopped m1", "stopped m4", "frozen m2")),
     "power-off-two": Truth(("stopped n1", "stopped n3"), (("09:07:34.04", None),)),
     "paused-leader": Truth(("frozen n1",), (("09:15:29.29", None),)),
     "idle-followers-paused": Truth(("frozen n1", "frozen n2"), (("09:18:01.72", None),)),

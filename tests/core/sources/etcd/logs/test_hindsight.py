@@ -3,12 +3,13 @@
 import json
 import random
 from collections import Counter
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from itertools import groupby
 from typing import Final
 
 import pytest
 
+from helios_desktop.core.model.formatting import time_text
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.hindsight import read_history
@@ -68,6 +69,9 @@ def _assert_nothing_false(case: str, history: LogHistory) -> None:
         for outage in history.outages:
             is_true = any(contains(outage.began_ns, began) for began, _ended in truth.outages)
             assert is_true or not outage.is_proved or outage.is_refused, outage
+            if outage.is_proved and outage.ended_ns and not outage.is_refused:
+                ends_ns = (one.ended_ns or outage.ended_ns for one in whole.outages)
+                assert any(low <= outage.ended_ns[1] and outage.ended_ns[0] <= high for low, high in ends_ns), outage
 
 
 @pytest.mark.parametrize("case", TRUTHS)
@@ -95,6 +99,25 @@ def test_a_minority_cannot_prove_an_outage(name: str) -> None:
     (outage,) = history.outages
     assert not outage.is_proved
     assert contains(outage.began_ns, TRUTHS["split-two-three"].outages[0][0])
+
+
+def test_restarts_of_the_whole_cluster_are_no_crash_loop_and_no_stop_begins_too_early() -> None:
+    history = whole_history("whole-cluster-restarts")
+    assert {fault.cause for fault in history.faults} == {"stopped", "frozen"}
+    # m4 logged nothing between its starts and the next kills. Nobody saw the third one, at 10:09:50.9.
+    began = [time_text(fault.since_ns, UTC) for fault in history.faults if fault.members == ("m4",)]
+    assert began == ["10:08:40", "10:09:14", "10:09:59", "10:10:17"]
+
+
+def test_a_restart_that_nobody_saw_claims_no_time_before_its_first_line() -> None:
+    (history,) = histories_of({"m2.log": real_lines("slow-timeouts")["m2.log"]})
+    (stop,) = (fault for fault in history.faults if fault.members == ("m2",))
+    assert (stop.since_ns, stop.is_begin_seen) == (stop.lines[0].at_ns, False)
+
+
+def test_a_promotion_is_named_although_its_line_names_no_member() -> None:
+    details = [fault.detail for fault in whole_history("learner").faults if fault.cause == "membership_change"]
+    assert details == ["m4 added as a learner", "m4 promoted", "m4 removed"]
 
 
 def test_without_pre_votes_a_member_that_returns_forces_an_election() -> None:
