@@ -11,6 +11,9 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import DEADLINE_S, Shell
+from tests.programs import needs_qt
+
+pytestmark = needs_qt
 
 PASSED_ON = "Helios Desktop is already running, and opens this in its window.\n"
 
