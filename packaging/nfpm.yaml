@@ -9,10 +9,10 @@ priority: optional
 maintainer: The Helios Desktop authors <helios-desktop@localhost>
 license: MIT
 description: |
-  Monitor for etcd and Helios Raft clusters, with a gateway
+  Monitor for etcd and Helios clusters
   Shows the health, leader and history of a cluster, live or from a recording,
-  and what happened before a failure. Includes a gateway that records clusters
-  and sends alerts.
+  and what happened before a failure. Includes a recorder that also sends
+  alerts, and a demo server.
 
 contents:
   - {src: "${FOLDER}", dst: /usr/lib/helios-desktop, type: tree, expand: true}

@@ -288,7 +288,7 @@ def _check_drawing(facts: QtFacts) -> Verdict:
     if not facts.qt:
         return _WITHOUT_QT
     if not facts.draws:
-        return _failed("Qt draws empty windows.", "Reinstall Qt, or install another version of it.")
+        return _failed("Qt draws empty windows.", "Reinstall Qt, or install a different version.")
     return ok("Software rendering; no GPU needed.")
 
 
@@ -317,7 +317,7 @@ def _check_ssh() -> Verdict:
     major, minor = int(found[1]), int(found[2])
     if (major, minor) < _MIN_OPENSSH:
         advice = "For ssh://, use a known host and a key in ssh-agent, or install OpenSSH 8.4 or later."
-        return note(f"OpenSSH {major}.{minor} may be unable to pass its questions to this program.", advice)
+        return note(f"OpenSSH {major}.{minor} may be unable to pass its prompts to this program.", advice)
     return ok(f"OpenSSH {major}.{minor}.")
 
 

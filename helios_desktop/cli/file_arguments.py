@@ -23,8 +23,8 @@ from helios_desktop.core.recordings.given_files import as_recording, find_files,
 from helios_desktop.core.system.terminal import escaped
 
 LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
-is_from_logs: Final = ContextVar("is_from_logs", default=False)
-"""Whether the recording of this command was made from logs."""
+given_logs: Final[ContextVar[Sequence[Path]]] = ContextVar("given_logs", default=())
+"""The logs that the recording of this command was made from, if any."""
 files_argument: Final = click.argument("files", metavar="RECORDING | LOG...", nargs=-1, required=True, type=FILE)
 
 
@@ -70,7 +70,7 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
         with opened(path) as reader:
             for remark in read_manifest(reader).remarks:
                 print_message(sys.stderr, escaped(remark))
-        token = is_from_logs.set(True)
+        token = given_logs.set(logs)
         try:
             yield path
         except CommandError as error:
@@ -78,4 +78,4 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
             sentence = str(error).replace(f"{path} has", "The logs have")
             raise CommandError(error.code, sentence.replace(str(path), shlex.join(map(str, logs)))) from None
         finally:
-            is_from_logs.reset(token)
+            given_logs.reset(token)

@@ -129,7 +129,7 @@ def alert_settings(file: SettingsFile) -> AlertSettings:
     """Return the settings of alerts. Raises `CommandError` if there is neither a webhook nor a command."""
     settings, mistakes = file.read()
     if not channels_of(settings.alerts):
-        sentence = f"No webhook and no command for alerts is set. Set one in the section [alerts] of {file.path}."
+        sentence = f"No alert webhook or command is configured. Set one in the [alerts] section of {file.path}."
         lines = [f"Line {mistake.line}: {mistake.reason}" for mistake in mistakes]
         raise CommandError(ExitCode.FAILURE, " ".join([sentence, *lines]))
     return settings.alerts
@@ -222,7 +222,7 @@ class Watch:
 
     def _on_monitor_done(self, running: asyncio.Task[None]) -> None:
         if not running.cancelled() and not self._result.done():
-            self._result.set_exception(running.exception() or RuntimeError("the monitor stopped by itself"))
+            self._result.set_exception(running.exception() or RuntimeError("the monitor stopped unexpectedly"))
 
     def _on_time_limit(self) -> None:
         if self._first_connection.is_established:
@@ -275,8 +275,7 @@ class EventCounters:
             parts.append(f"{state.leaderships[-1].leader} was leader in term {state.leaderships[-1].term}")
         if state.outages:
             longest = max(state.outages, key=lambda outage: (outage.shortest_ns, outage.longest_ns or 0))
-            count = len(state.outages)
-            parts.append(longest.phrase + (f" (the longest of {count})" if count > 1 else ""))
+            parts.append(longest.phrase + longest.among(len(state.outages)))
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
             parts.append(f"{duration_text(without_data_ns)} without data")
         lines = ["helios-desktop: " + ", ".join(parts), *("  " + line for line in quality_lines(state))]

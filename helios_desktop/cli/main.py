@@ -26,15 +26,15 @@ COMMANDS: Final = {
     "changes": "Show what changed between two points in time.",
     "check": "Test the connection to a cluster.",
     "doctor": "Check this machine.",
-    "export": "Save events in a file.",
-    "fetch": "Save what a gateway has recorded.",
+    "export": "Export events to a file.",
+    "fetch": "Download history from a recorder.",
     "incidents": "Print incidents with their causes.",
     "info": "Show what a recording contains.",
     "record": "Record a cluster.",
     "replay": "Show a recording in the window.",
     "report": "Save an incident report.",
     "tail": "Print events in the terminal.",
-    "trim": "Save a part of a recording.",
+    "trim": "Save part of a recording.",
 }
 """Each is the `command` of the file with its name in `commands/`. With the summary here, `--help` loads none."""
 _SECRET_OPTIONS: Final = ("--password", "--token")
@@ -53,7 +53,7 @@ def _check_arguments(command: click.Command, args: Sequence[str]) -> None:
     if any(word.partition("=")[0] in _SECRET_OPTIONS for word in args):
         # The errors of click could repeat the secret.
         raise click.UsageError(
-            "a password or token is never an argument, because every user of this machine could read it: "
+            "a password or token cannot be passed as an argument, because every user of this machine could read it: "
             "use HELIOS_PASSWORD or HELIOS_TOKEN, --password-file or --token-file, or the prompt."
         )
     check_option_values(command, args)

@@ -31,9 +31,9 @@ from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 SOURCE_HELP: Final = (
-    "SOURCE is ssh://[USER@]HOST for the etcd on a machine that your ssh can log in to, “etcd” for the one on this "
-    "machine, an address like etcd://10.0.0.1:2379 or that of a gateway like localhost:8080, several of them separated "
-    "by commas, or the name of a saved cluster. A password "
+    "SOURCE is ssh://[USER@]HOST for etcd on a machine that you can reach with ssh, “etcd” for the one on this "
+    "machine, an address like etcd://10.0.0.1:2379 or localhost:8080 (a Helios gateway or a recorder), several of "
+    "them separated by commas, or the name of a saved cluster. A password "
     "comes from HELIOS_PASSWORD, a file, the keyring or a prompt; a token from HELIOS_TOKEN, a file or the keyring."
 )
 RECORDING_HELP: Final = f"SOURCE can also be a recording, or {LOGS_HELP}"
@@ -205,9 +205,7 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
 
 def _require_source(source: GivenSource) -> None:
     if source.link:
-        raise click.UsageError(
-            "a link works only with the window: enter the address of the gateway, like localhost:8080."
-        )
+        raise click.UsageError("a link works only with the window: enter the server's address, like localhost:8080.")
     if not source.is_given:
         raise click.UsageError(
             "no cluster given: use --demo, an address like ssh://cp1 or localhost:8080, or the name of a saved cluster."

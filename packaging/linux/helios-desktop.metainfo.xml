@@ -9,7 +9,7 @@
   <developer_name>The Helios Desktop authors</developer_name>
   <description>
     <p>
-      Helios Desktop connects to the gateways of a Helios cluster. It shows the health and the leader of the cluster,
+      Helios Desktop monitors etcd and Helios clusters, and reads etcd's logs. It shows the health and the leader,
       what changed and when, and the state at the time of a failure.
     </p>
     <ul>

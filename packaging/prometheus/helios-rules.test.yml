@@ -19,7 +19,7 @@ tests:
           - exp_labels: {cluster: orders, cause: stopped, severity: warning}
             exp_annotations:
               summary: "orders has an incident: stopped."
-              description: The web page of the gateway says what happened, and to which member.
+              description: The recorder's web page shows what happened, and to which member.
       - {eval_time: 30s, alertname: HeliosIncident}
 
   - name: Writes that pause for an election raise no alert
@@ -39,7 +39,7 @@ tests:
           - exp_labels: {cluster: orders, severity: critical}
             exp_annotations:
               summary: "Writes to orders are stopped."
-              description: The web page of the gateway says why.
+              description: The recorder's web page shows why.
 
   - name: A gateway is down
     interval: 5s
@@ -56,7 +56,7 @@ tests:
           - exp_labels: {job: helios-gateway, instance: a, severity: critical}
             exp_annotations:
               summary: "Prometheus cannot scrape helios-gateway."
-              description: Check that it runs, and the error on the page Targets of Prometheus.
+              description: Check that it is running, and see the error on the Targets page of Prometheus.
 
   - name: No gateway is scraped
     interval: 5s
@@ -70,7 +70,7 @@ tests:
           - exp_labels: {job: helios-gateway, severity: critical}
             exp_annotations:
               summary: "Prometheus cannot scrape helios-gateway."
-              description: Check that it runs, and the error on the page Targets of Prometheus.
+              description: Check that it is running, and see the error on the Targets page of Prometheus.
 
   - name: A gateway does not do its job
     interval: 5s
@@ -91,7 +91,7 @@ tests:
           - exp_labels: {cluster: orders, severity: critical}
             exp_annotations:
               summary: "The state of orders is unknown."
-              description: /readyz of the gateway says why.
+              description: See the recorder's /readyz for the reason.
       - {eval_time: 360s, alertname: HeliosNotRecording}
       - eval_time: 365s
         alertname: HeliosNotRecording
@@ -99,20 +99,20 @@ tests:
           - exp_labels: {cluster: orders, severity: warning}
             exp_annotations:
               summary: "orders is not recorded."
-              description: /readyz of the gateway says why.
+              description: See the recorder's /readyz for the reason.
       - {eval_time: 360s, alertname: HeliosNotDelivering}
       - eval_time: 365s
         alertname: HeliosNotDelivering
         exp_alerts:
           - exp_labels: {cluster: orders, severity: critical}
             exp_annotations:
-              summary: "The gateway's own alerts about orders may not arrive."
-              description: /readyz of the gateway says why.
+              summary: "The recorder's own alerts about orders may not arrive."
+              description: See the recorder's /readyz for the reason.
       - {eval_time: 600s, alertname: HeliosNotSharing}
       - eval_time: 605s
         alertname: HeliosNotSharing
         exp_alerts:
           - exp_labels: {cluster: orders, severity: warning}
             exp_annotations:
-              summary: "The gateway observes orders without NATS."
-              description: /readyz of the gateway says why.
+              summary: "The recorder is watching orders without NATS."
+              description: See the recorder's /readyz for the reason.

@@ -1,5 +1,5 @@
 # Alerting rules for the metrics of helios-gateway. The name of its scrape job must be helios-gateway.
-# The rules about clusters leave out `instance`, so that several gateways of one cluster raise one alert.
+# The rules about clusters leave out `instance`, so that several recorders of one cluster raise one alert.
 groups:
   - name: helios-clusters
     interval: 5s
@@ -10,14 +10,14 @@ groups:
         for: 10s
         annotations:
           summary: "{{ $labels.cluster }} has an incident: {{ $labels.cause }}."
-          description: The web page of the gateway says what happened, and to which member.
+          description: The recorder's web page shows what happened, and to which member.
       - alert: HeliosWritesStopped
         expr: max by (cluster) (helios_cluster_writes{state="stopped"}) == 1
         for: 10s
         labels: {severity: critical}
         annotations:
           summary: "Writes to {{ $labels.cluster }} are stopped."
-          description: The web page of the gateway says why.
+          description: The recorder's web page shows why.
 
   - name: helios-gateway
     interval: 5s
@@ -28,7 +28,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Prometheus cannot scrape helios-gateway.
-          description: Check that it runs, and the error on the page Targets of Prometheus.
+          description: Check that it is running, and see the error on the Targets page of Prometheus.
       - alert: HeliosNotObserving
         # Critical, because the alerts of the cluster end when their series do.
         expr: helios_gateway_observing == 0
@@ -36,25 +36,25 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The state of {{ $labels.cluster }} is unknown."
-          description: /readyz of the gateway says why.
+          description: See the recorder's /readyz for the reason.
       - alert: HeliosNotRecording
         expr: helios_gateway_recording == 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.cluster }} is not recorded."
-          description: /readyz of the gateway says why.
+          summary: "{{ $labels.cluster }} is not being recorded."
+          description: See the recorder's /readyz for the reason.
       - alert: HeliosNotDelivering
         expr: helios_gateway_delivering == 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The gateway's own alerts about {{ $labels.cluster }} may not arrive."
-          description: /readyz of the gateway says why.
+          summary: "The recorder's own alerts about {{ $labels.cluster }} may not arrive."
+          description: See the recorder's /readyz for the reason.
       - alert: HeliosNotSharing
         expr: helios_gateway_sharing == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The gateway observes {{ $labels.cluster }} without NATS."
-          description: /readyz of the gateway says why.
+          summary: "The recorder is watching {{ $labels.cluster }} without NATS."
+          description: See the recorder's /readyz for the reason.

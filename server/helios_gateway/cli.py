@@ -73,7 +73,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     help="A real cluster: ssh://cp1, etcd://10.0.0.1:2379, or the name of a saved cluster. Can be repeated.",
 )
 @connection_options
-@click.option("--nats", metavar="ADDRESS", help="Share observations with other gateways, over NATS JetStream.")
+@click.option("--nats", metavar="ADDRESS", help="Share observations with other recorders, over NATS JetStream.")
 @click.option("--host", metavar="HOST", help="Address to listen on (default: 127.0.0.1).")
 @click.option("--port", type=int, metavar="PORT", help="First port; 0 selects a free one (default: 8080).")
 @click.option("--nodes", type=int, metavar="N", help="Number of nodes of the simulated cluster (default: 3).")
@@ -95,10 +95,13 @@ def main(arguments: Sequence[str] | None = None) -> int:
 @click.version_option(package_name=DISTRIBUTION, message="%(prog)s %(version)s")
 @click.pass_context
 def command(context: click.Context, /, **options: Any) -> None:
-    """Watch and record Raft clusters, and serve them as a Helios gateway.
+    """Run a recorder for real Raft clusters, or the demo server.
 
-    Without --cluster, serve a simulated one. The options from --user to --allow-plain-text are for the connection to
-    each real cluster. `helios-gateway user` manages the accounts.
+    With --cluster, this is a recorder: it watches and records etcd or Helios clusters, sends alerts, and serves them to
+    Helios Desktop, browsers and Prometheus. Without it, this is the demo server, which serves a simulated cluster.
+
+    The options from --user to --allow-plain-text apply to the connection to each real cluster. `helios-gateway user`
+    manages the accounts.
     """
     os.umask(0o077)  # accounts and recordings are private
     given = {

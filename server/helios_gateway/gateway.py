@@ -124,7 +124,7 @@ def _admission(access: AccessPolicy, health: HealthRoutes | None) -> Middleware:
         if request.path in PROBE_PATHS:
             return await handler(request)
         if health is not None and health.is_draining:
-            response = http_protocol.retry_later(503, "The gateway is stopping", _RETRY_AFTER_STOP_S)
+            response = http_protocol.retry_later(503, "The server is stopping", _RETRY_AFTER_STOP_S)
             response.force_close()
             return response
         return access.reject_site(request) or access.preflight_response(request) or await handler(request)
@@ -376,7 +376,7 @@ class Gateway:
         )
 
     def _on_task_failed(self, error: BaseException) -> None:
-        _log.critical("a task of the gateway failed; all sockets are closed", exc_info=error)
+        _log.critical("a task of the server failed; all sockets are closed", exc_info=error)
         # Without its tasks the cluster is stalled, so the health checks must fail.
         self.health.has_failed = True
         self._close_sockets()

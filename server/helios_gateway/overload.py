@@ -12,9 +12,9 @@ _SAMPLES: Final = 20
 _LATE_S: Final = 0.05
 """A response waits for the loop several times, so it is then late enough for its member to seem slow."""
 OVERLOADED: Final = (
-    "The gateway cannot keep up, so it finds faults late, and members can seem slow. "
-    "Give it a core of its own, or split the clusters among several gateways. "
-    "If it polls every second, set status_period_s = 2 in [cluster]."
+    "The recorder cannot keep up, so it detects faults late, and members may seem slow. "
+    "Give it a core of its own, or split the clusters among several recorders. If"
+    " it polls every second, set status_period_s = 2 in [cluster]."
 )
 
 _log = logging.getLogger(__name__)
@@ -42,5 +42,5 @@ class Overload:
         # It ends at a lower limit, so that it does not flicker.
         is_present = median(self._delays_s) > (_LATE_S / 2 if self.is_present else _LATE_S)
         if is_present != self.is_present:
-            _log.warning(OVERLOADED if is_present else "The gateway keeps up again.")
+            _log.warning(OVERLOADED if is_present else "The recorder has caught up.")
         self.is_present = is_present

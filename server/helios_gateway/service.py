@@ -135,7 +135,7 @@ class GatewayService:
                         self._serve_until_stopped(), self._gateway.failed.wait(), *self._background()
                     )
                 except Exception:  # noqa: BLE001 - it is logged
-                    _log.critical("a task of the service failed; the gateway stops", exc_info=True)
+                    _log.critical("a task of the service failed; helios-gateway stops", exc_info=True)
                     is_ok = False
                 else:
                     is_ok = not self._gateway.failed.is_set()
@@ -178,7 +178,7 @@ class GatewayService:
         _log.info("configuration reloaded")
         if not_reloaded:
             names = ", ".join(map(".".join, not_reloaded))
-            _log.warning("restart the gateway to apply changes to %s", names)
+            _log.warning("restart helios-gateway to apply changes to %s", names)
 
     def _background(self) -> Iterator[Coroutine[Any, Any, Any]]:
         yield self._report_status()
@@ -306,7 +306,7 @@ async def _serve(
             _print_status(config, pace)
         for node, port in gateway.ports.items():
             url = _public_url(port, config.server)
-            _print_status(config, f"gateway of {node} at {url}" if node else f"open {url} in a browser")
+            _print_status(config, f"serving {node} at {url}" if node else f"open {url} in a browser")
         if len(gateway.ports) == 1:
             _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url}")
 

@@ -16,6 +16,11 @@ PRIVATE_WORDS: Final = re.compile(
     re.IGNORECASE,
 )
 """Words of version 0.1 for what has a standard term: reported, received, unknown, again, unreachable."""
+AWKWARD_PHRASES: Final = re.compile(
+    r"How it came to this|From here on, the cluster|reports that it runs|Leave blank not to|get space again|All slow:"
+    r"|not pushed, but inferred|See the status bar|for an unknown time|from its election on|[Dd]emo gateway"
+)
+"""What users were once shown, and no engineer would say."""
 COLUMN: Final = "told"
 """A column of recordings, whose name cannot change."""
 _NAMES: Final = "(told|tells?|heard|hears?|anew|unheard|untold|nobody|whom)"
@@ -69,6 +74,17 @@ def test_docs_use_standard_terms() -> None:
     assert len(PAGES) > 15
     found = {path.name: PRIVATE_WORDS.findall(path.read_text("utf-8").replace(f"`{COLUMN}`", "")) for path in PAGES}
     assert {name: words for name, words in found.items() if words} == {}
+
+
+def test_texts_for_users_contain_no_awkward_phrases() -> None:
+    found = []
+    for path in PRODUCT:
+        if AWKWARD_PHRASES.search(source := path.read_text("utf-8")):
+            nodes = list(ast.walk(ast.parse(source)))
+            docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+            texts = (str(node.value) for node in nodes if isinstance(node, ast.Constant) and node not in docstrings)
+            found += filter(AWKWARD_PHRASES.search, texts)
+    assert found == []
 
 
 def test_class_names_are_unique() -> None:

@@ -283,7 +283,7 @@ def test_usage_errors(line: str, capsys: pytest.CaptureFixture[str]) -> None:
         ("tial prod-eu", "“tial” is not a command. Did you mean “tail”?"),
         ("--log-level debug tail --demo --for 1", "the command “tail”, put it first"),
         ("prod-eu staging", "(staging)\n"),
-        ("prod --password x", "never an argument"),
+        ("prod --password x", "cannot be passed as an argument"),
         ("export a.helios --out -", "“-” is not a file. To write to the terminal or a pipe, use “tail”."),
         ("tail --demo --for 5x", "“5x”"),
         ("tail nowhere", "No saved cluster named “nowhere”"),
@@ -302,7 +302,7 @@ def test_secret_as_argument_is_refused_and_not_repeated(
 ) -> None:
     assert main.main(f"{command}localhost:8080 {form.format(option=option)}".split()) == 2
     error = capsys.readouterr().err
-    assert "never an argument" in error
+    assert "cannot be passed as an argument" in error
     assert "hunter2" not in error
 
 

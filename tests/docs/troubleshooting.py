@@ -77,8 +77,8 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
     ),
     "Connection drops": (
         (
-            "Helios Desktop reconnects by itself: after one second at first, later after half a minute at most. The "
-            "missing time shows as a gap."
+            "Helios Desktop reconnects automatically: after one second at first, later after half a minute at most. "
+            "The missing time shows as a gap."
         ),
         (
             Cause.SERVER_CLOSED,

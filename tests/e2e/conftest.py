@@ -157,7 +157,7 @@ def _gateway(*arguments: str) -> Iterator[str]:
         output = []
         for line in process.stdout:
             output.append(line)
-            if "gateway of" in line:
+            if "serving node" in line:
                 yield line.rpartition(" at ")[2].strip()
                 break
         else:

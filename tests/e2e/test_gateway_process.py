@@ -71,7 +71,7 @@ class Machine:
         process = Process(child)
         readers = [asyncio.create_task(process.read(stream)) for stream in (child.stdout, child.stderr)]
         try:
-            await process.said(lambda line: "gateway of" in line)
+            await process.said(lambda line: "serving node" in line)
             async with aiohttp.ClientSession() as http:
                 process.http = http
                 yield process
@@ -122,7 +122,7 @@ class Process:
     @property
     def url(self) -> str:
         """The address of the gateway of node1."""
-        line = next(line for line in self.lines if "gateway of" in line)
+        line = next(line for line in self.lines if "serving node" in line)
         return line.rpartition(" at ")[2].strip().rstrip('"}')
 
     async def log_in(self, account: dict[str, str] | None = None) -> Any:
@@ -217,8 +217,8 @@ async def test_sighup_applies_access_rules_without_dropping_sockets(machine: Mac
             await process.open(viewer)
         machine.write('[access]\nreadonly_may_watch = true\n[log]\nlevel = "info"\n[cluster]\nnodes = 5\n')
         process.child.send_signal(signal.SIGHUP)
-        result = await process.said(lambda line: "restart the gateway" in line)
-        assert result.endswith("restart the gateway to apply changes to cluster.nodes\n")
+        result = await process.said(lambda line: "restart helios-gateway" in line)
+        assert result.endswith("restart helios-gateway to apply changes to cluster.nodes\n")
         await (await process.open(viewer)).close()
         assert await is_alive(opened)
         # The level is another one, too.

@@ -38,6 +38,12 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
     assert not list((tmp_path / "scratch").iterdir())
 
 
+def test_info_names_the_logs_and_not_the_temporary_file(shell: Shell, logs: list[str], tmp_path: Path) -> None:
+    shown = shell.run("info", *logs).stdout
+    assert shown.splitlines()[0].split(maxsplit=1) == ["logs", ", ".join(logs)]
+    assert str(tmp_path / "scratch") not in shown
+
+
 def test_saved_recording_has_the_same_incidents(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     saved = str(tmp_path / "night.helios")
     assert shell.run("trim", str(tmp_path / "cp*.log"), "--out", saved).returncode == 0

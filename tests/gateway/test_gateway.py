@@ -160,7 +160,7 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
     assert "admin/admin123" in lines[0]
     assert "seed 7" in lines[1]
     for node, line in zip(("node1", "node2", "node3"), lines[2:], strict=True):
-        assert f"gateway of {node} at http://127.0.0.1:" in line
+        assert f"serving {node} at http://127.0.0.1:" in line
         assert await is_open(line.split()[-1])
     process.send_signal(number)
     _, result = await asyncio.wait_for(process.communicate(), 60)

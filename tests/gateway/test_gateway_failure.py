@@ -22,4 +22,4 @@ async def test_failed_task_is_logged_and_closes_all_sockets(serve: Serve, caplog
             while (frame := await ws.receive()).type is aiohttp.WSMsgType.TEXT:
                 pass
         assert frame.type is aiohttp.WSMsgType.CLOSE
-    assert "a task of the gateway failed" in caplog.text
+    assert "a task of the server failed" in caplog.text

@@ -13,7 +13,7 @@ from tests.gateway.served import Served
         ([60, 0, 0], []),
         ([3, 3, 3], [OVERLOADED]),
         ([0.1] * 20 + [0.04, 0.06, 0.04] * 20, [OVERLOADED]),
-        ([0.1] * 20 + [0] * 20, [OVERLOADED, "The gateway keeps up again."]),
+        ([0.1] * 20 + [0] * 20, [OVERLOADED, "The recorder has caught up."]),
     ],
     ids=["calm", "one pause", "very late", "at the limit", "over"],
 )

@@ -132,7 +132,7 @@ async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None
         os.kill(os.getpid(), signal.SIGTERM)
         for opened in sockets:
             frame = await one.frame_that_ends(opened)
-            assert (frame.type, frame.data, frame.extra) == (aiohttp.WSMsgType.CLOSE, 1001, "the gateway is stopping")
+            assert (frame.type, frame.data, frame.extra) == (aiohttp.WSMsgType.CLOSE, 1001, "the server is stopping")
             await opened.close()
         assert await asyncio.wait_for(one.ending, 60) is True
 
@@ -196,7 +196,7 @@ async def test_sighup_reloads_access_rules_and_keeps_sockets_open(
         await opened.send_json({"type": "ping"})
         assert (await opened.receive_json(timeout=60))["type"] == "pong"
         await opened.close()
-    assert "restart the gateway" not in caplog.text
+    assert "restart helios-gateway" not in caplog.text
 
 
 async def test_reload_that_revokes_read_access_closes_sockets_except_of_admins() -> None:
@@ -226,9 +226,9 @@ async def test_reload_names_keys_that_need_a_restart(caplog: pytest.LogCaptureFi
         one.service.reload()
         assert logging.getLogger().level == logging.WARNING
         one.service.reload()
-    named = [record.message for record in caplog.records if "restart the gateway" in record.message]
+    named = [record.message for record in caplog.records if "restart helios-gateway" in record.message]
     # The first time only errors were to be logged.
-    assert named == ["restart the gateway to apply changes to server.port, server.node"] * 2
+    assert named == ["restart helios-gateway to apply changes to server.port, server.node"] * 2
 
 
 @pytest.mark.parametrize("wrong", [ConfigError("gateway.toml, line 2: server.prot is unknown")])

@@ -87,7 +87,7 @@ export_options: Final = shared.combined(
     type=click.Choice([kind.value for kind in Format]),
     default=Format.EVENTS.value,
     help="events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), or frames (the "
-    "received messages, unchanged, also the periodic ones).",
+    "received messages, unchanged, including periodic ones).",
 )
 @shared.periodic
 @export_options
@@ -95,7 +95,7 @@ export_options: Final = shared.combined(
 async def command(
     *, source: GivenSource, file_format: str, since: Instant | None, until: Instant | None, **values: Any
 ) -> int:
-    """Save the events of a recording or a cluster in a file."""
+    """Export the events of a recording or a cluster to a file."""
     options = ExportOptions(bounds=TimeRange(since, until), **values)
     async with open_source(source, options) as opened:
         return await export(opened, options, Format(file_format), now_ns=make_clock(), err=sys.stderr)

@@ -34,7 +34,7 @@ from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.version import program_version
 
 _DAY_NS: Final = 86_400 * NS
-_RESUME_HINT: Final = " The same command continues where it ended."
+_RESUME_HINT: Final = " Run the same command again to resume."
 
 
 @dataclass(frozen=True)
@@ -68,9 +68,9 @@ async def command(
     until: Instant | None,
     zone: tzinfo | None,
 ) -> int:
-    """Save what a gateway has recorded of a cluster."""
+    """Download a cluster's history from a recorder."""
     if source.cluster.is_demo:
-        raise click.UsageError("the demo cluster has no past: give the address of a gateway.")
+        raise click.UsageError("the demo cluster has no history to fetch: specify the address of a recorder.")
     options = FetchOptions(path, TimeRange(since, until), zone, overwrites)
     async with open_cluster_config(source) as config:
         return await fetch(config, options, now_ns=make_clock(), err=sys.stderr)
@@ -133,7 +133,7 @@ async def _fetch_until_signal(
     except CallError as error:
         raise _command_error(error.failure, hint) from None
     except RecordingError as error:
-        raise CommandError(ExitCode.FAILURE, f"The gateway sent an invalid recording. {error}") from None
+        raise CommandError(ExitCode.FAILURE, f"The recorder sent an invalid recording. {error}") from None
     except OSError as error:
         raise CommandError(ExitCode.FAILURE, f"{write_error(path, error)}{hint}") from None
     finally:
@@ -141,7 +141,7 @@ async def _fetch_until_signal(
     if not parts:
         folder.remove()
         since, until = (log_time_text(time_ns, None) for time_ns in (since_ns, until_ns))
-        hint = "A gateway records only real clusters (--cluster), and only while it runs."
+        hint = "Only a recorder (helios-gateway --cluster) records, and only while it is running."
         raise CommandError(ExitCode.FAILURE, f"Nothing was recorded between {since} and {until}. {hint}")
     return parts
 
@@ -179,7 +179,7 @@ async def _fetch_all(
 
 def _command_error(failure: Failure, hint: str) -> CommandError:
     if failure.cause is Cause.NOT_FOUND:
-        sentence = "This gateway does not record its cluster. Only helios-gateway with --cluster does."
+        sentence = "This server is not a recorder. Only helios-gateway --cluster keeps a history."
         return CommandError(ExitCode.FAILURE, sentence)
     message = explain(failure.cause, failure.detail)
     return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step}{hint}")

@@ -2,7 +2,7 @@
 
 import sys
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final, TextIO
 
@@ -10,7 +10,7 @@ import click
 
 from helios_desktop.cli import options as shared
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.file_arguments import recording_argument
+from helios_desktop.cli.file_arguments import given_logs, recording_argument
 from helios_desktop.cli.output import json_text, run_job, write_all
 from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.export.meta import notes_record, span_record, states_of
@@ -39,6 +39,7 @@ class RecordingInfo:
 
     is_finished:      the last session was closed
     integrity_errors: what SQLite found in the whole file; None if it was not checked
+    logs:             those that it was made from. Then `path` is a temporary file, which is not shown
     """
 
     path: Path
@@ -50,6 +51,7 @@ class RecordingInfo:
     notes: Sequence[Note]
     is_finished: bool
     integrity_errors: Sequence[str] | None
+    logs: Sequence[Path] = ()
 
 
 @dataclass(frozen=True)
@@ -77,6 +79,7 @@ async def info(path: Path, options: InfoOptions, *, out: TextIO, err: TextIO) ->
         failures=(RecordingError,),
         err=err,
     )
+    found = replace(found, logs=given_logs.get())
     if options.as_json:
         write_all(out, [json_text(_info_record(found), out)])
     else:
@@ -118,8 +121,8 @@ def _info_record(found: RecordingInfo) -> dict[str, object]:
     manifest, errors = found.manifest, found.integrity_errors
     return {
         "type": "info",
-        "path": str(found.path),
-        "size_bytes": found.size_bytes,
+        "path": None if found.logs else str(found.path),
+        "size_bytes": None if found.logs else found.size_bytes,
         "format": manifest.format,
         "program": manifest.program,
         "created_at": timestamp_or_none(manifest.created_ns),
@@ -150,10 +153,11 @@ def _info_record(found: RecordingInfo) -> dict[str, object]:
 def _info_lines(found: RecordingInfo) -> Iterator[str]:
     """Yield the lines for a terminal, with local times."""
     manifest = found.manifest
+    logs = ", ".join(map(str, found.logs))
     rows = [
-        ("file", f"{found.path}, {size_text(found.size_bytes)}"),
+        ("logs", logs) if logs else ("file", f"{found.path}, {size_text(found.size_bytes)}"),
         ("cluster", " ".join(part for part in (manifest.cluster, manifest.environment) if part) or "—"),
-        ("gateways", ", ".join(manifest.sources) or "—"),
+        ("servers", ", ".join(manifest.sources) or "—"),
         ("sources", ", ".join(manifest.observers) or "—"),
         ("range", _range_text(manifest)),
         ("records", str(manifest.observations)),
@@ -161,7 +165,7 @@ def _info_lines(found: RecordingInfo) -> Iterator[str]:
         ("program", f"{manifest.program or '—'}, format {manifest.format}"),
     ]
     if not found.is_finished:
-        rows.append(("end", "incomplete: trimmed, still recording, or the recorder was killed"))
+        rows.append(("end", "incomplete: trimmed, still recording, or the recording process was killed"))
     if found.integrity_errors is not None:
         rows.append(("integrity", "; ".join(found.integrity_errors) or "OK"))
     width = max(len(name) for name, _text in rows)
@@ -183,7 +187,7 @@ def _section(title: str, lines: Sequence[str], max_lines: int = _MAX_LINES) -> I
     yield from lines[:max_lines]
     rest = len(lines) - max_lines
     if rest > 0:
-        yield f"  and {rest} more: --json has all"
+        yield f"  and {rest} more: use --json to see all"
 
 
 def _local_time(at_ns: int) -> str:

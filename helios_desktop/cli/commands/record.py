@@ -113,7 +113,7 @@ def _missing_data(path: Path, recorded: RecordingResult, gaps: Sequence[MissingS
     """Return sentences about what is missing in the recording, and how to find it; none if it is complete."""
     sentences = [] if recorded.is_complete else [recorded.missing_data]
     if recorded.damaged_file is not None:
-        advice = "“helios-desktop trim --recover” saves what can be read of it."
+        advice = "“helios-desktop trim --recover” recovers whatever is still readable."
         sentences.append(f"The damaged file is now {recorded.damaged_file}; {advice}")
     missing = sum(gap.reason not in (BETWEEN_RUNS, DELETED) for gap in gaps)
     if missing and not sentences:

@@ -46,5 +46,5 @@ async def report(source: Path | LiveCluster, options: ExportOptions, *, err: Tex
         return 0
 
     _count, code = await write_file(source, options, write, err)
-    print_message(err, f"saved the report in {options.path}")
+    print_message(err, f"saved the report to {options.path}")
     return code

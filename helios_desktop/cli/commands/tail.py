@@ -53,7 +53,7 @@ class TailOptions:
 @shared.command("tail")
 @shared.json_lines
 @click.option(
-    "--raw", "is_raw", is_flag=True, help="Print only the received messages, unchanged, also the periodic ones."
+    "--raw", "is_raw", is_flag=True, help="Print only the received messages, unchanged, including periodic ones."
 )
 @shared.types
 @click.option(

@@ -11,7 +11,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.cli.file_arguments import is_from_logs, recording_argument
+from helios_desktop.cli.file_arguments import given_logs, recording_argument
 from helios_desktop.cli.output import print_message, run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved, resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
@@ -43,15 +43,17 @@ class TrimOptions:
     "last_ns",
     metavar="SPAN",
     type=time_options.span_ns,
-    help="Only the end: seconds, or a time like 30m or 1h30m.",
+    help="Keep only the end: seconds, or a time like 30m or 1h30m.",
 )
-@click.option("--recover", "recovers", is_flag=True, help="Save all that can still be read of a damaged recording.")
+@click.option(
+    "--recover", "recovers", is_flag=True, help="Recover whatever is still readable from a damaged recording."
+)
 @time_options.utc("Times of day are in UTC instead of local time.")
 @recording_argument
 async def command(
     *, since: Instant | None, until: Instant | None, last_ns: int | None, recovers: bool, **values: Any
 ) -> int:
-    """Save a part of a recording as a new recording."""
+    """Save part of a recording as a new recording."""
     bounds = TimeRange(since, until)
     if last_ns is not None:
         if not bounds.is_open:
@@ -59,14 +61,14 @@ async def command(
         bounds = TimeRange(since=BeforeEnd(last_ns))
     if recovers and not bounds.is_open:
         raise click.UsageError("--recover saves the whole recording: trim the new one afterwards.")
-    if bounds.is_open and not recovers and not is_from_logs.get():
+    if bounds.is_open and not recovers and not given_logs.get():
         raise click.UsageError("no part given: use --last, or --since and --until.")
     options = TrimOptions(bounds=bounds, **values)
     return await (recover if recovers else trim)(options, now_ns=make_clock()(), err=sys.stderr)
 
 
 async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
-    """Save a part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
+    """Save part of a recording as a new one. Returns the exit code. Raises `CommandError`."""
     path, creator = options.recording, Creator(program_version(), now_ns)
     check_new_file(options.path, overwrites=options.overwrites)
 

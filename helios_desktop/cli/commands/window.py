@@ -84,7 +84,17 @@ window_options: Final = shared.combined(
 )
 @optional_source_argument
 def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, int]:
-    """Watch a Raft cluster in a window."""
+    """Monitor etcd and Helios clusters: who is leader, what went wrong, and why.
+
+    It shows a live cluster, a recording or etcd's log files in a window, or in the terminal if there is no display.
+
+    \b
+    Examples:
+      helios-desktop --demo                       a simulated cluster
+      helios-desktop node1:8080 --user admin      a Helios gateway
+      helios-desktop ssh://admin@cp1              a live etcd, over SSH
+      helios-desktop cp1.log cp2.log cp3.log      etcd's logs of an incident
+    """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
     return open_window(source, **options)
 
 

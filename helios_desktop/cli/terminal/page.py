@@ -42,11 +42,11 @@ _HELP: Final = (
     ("e", "Show the events, without periodic messages like status and latency."),
     ("g", "Show the next graph of the members."),
     ("r", "Change the time range of the graphs."),
-    ("p", "Pause the view, or go live again. The cluster is still watched."),
+    ("p", "Pause the view, or go live again. Monitoring continues."),
     ("Esc", "Go back."),
     ("q", "Quit."),
     ("★ ● ▲ ✕", "Leader, follower, needs attention, unreachable or partitioned."),
-    ("━ ┃ ✕", "In the row of the leader: a leader, a new one, none. A time without data is empty."),
+    ("━ ┃ ✕", "In the leader row: a leader, a new leader, no leader. Periods without data are blank."),
 )
 
 Mode = Literal["overview", "why", "events", "help"]
@@ -189,7 +189,7 @@ def _graphs(moment: Moment, choices: Choices, width: int, room: int) -> list[Con
     if width < _MIN_GRAPH_WIDTH or room < _MIN_GRAPH_HEIGHT + _MIN_LIST_HEIGHT - 1:
         return []
     range_s, range_name = _range(moment, choices)
-    absence = "Logs have no measurements" if moment.state.has_hindsight else "No measurements of the members"
+    absence = "Logs contain no measurements" if moment.state.has_hindsight else "No member metrics"
     graphs = member_graphs(moment, range_s) or [MemberGraph(absence, "", {})]
     graph = graphs[choices.graph % len(graphs)]
     count, fixed = sum(one.id in graph.series for one in moment.members) + 1, FIXED_ROWS + 2
@@ -202,7 +202,7 @@ def _graphs(moment: Moment, choices: Choices, width: int, room: int) -> list[Con
 def _incidents(moment: Moment, choices: Choices, width: int, height: int) -> list[Content]:
     selected, inner, rows = selected_row(moment, choices), width - cells.BOX_MARGIN - 2, []
     first = max(0, selected - height + 3)
-    present = "The health is unknown." if moment.health.level is Health.UNKNOWN else "No incident was seen so far."
+    present = "The health is unknown." if moment.health.level is Health.UNKNOWN else "No incidents seen so far."
     present = present if moment.first_ns is None else "No incidents."
     for number, incident in enumerate(listed(moment)[first : first + height - 2], first):
         row = left((present, QUIET), inner) if incident is None else incident_row(moment, incident, inner)

@@ -219,8 +219,8 @@ def _connection_steps(state: ClusterState) -> Iterator[Step]:
         if any(observer.capabilities.is_own_process for observer in state.observers.values()):
             yield Step(f"Add the addresses of {members_text(missing)} to this connection.")
         else:
-            what = f"Add the {state.server}s of {', '.join(missing[:3])} to this connection."
-            yield Step(what, f"Only the leader's {state.server} reports who the leader is.")
+            what = f"Add the gateways of {', '.join(missing[:3])} to this connection."
+            yield Step(what, "Only the leader's gateway reports who the leader is.")
 
 
 def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:

@@ -89,5 +89,5 @@ def _kept_running(incident: Incident, facts: Facts) -> Iterator[Clue]:
         observer = facts.evidence.valid.get(node)
         started = None if observer is None else observer.report.started_ns
         if started and started.at_ns >= (incident.until_ns or 0) and started.value < incident.since_ns - 2 * NS:
-            text = f"{node} was not restarted. Its uptime goes back to before the incident."
+            text = f"{node} was not restarted. Its process started before the incident."
             yield Clue(kind=KEPT_RUNNING_CLUE, node=node, text=text, message=started.observation)

@@ -56,7 +56,9 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
             # A member that accepts no client can still serve its metrics on another port.
             latest = one.report.measurements[-1] if one.phase is Phase.LIVE and one.report.measurements else None
             if latest is not None and (limit := limit_text("It", latest)):
-                text = f"The member accepts no new client. {limit} Find the client that has the most connections."
+                text = (
+                    f"The member is not accepting new clients. {limit} Find the client that has the most connections."
+                )
             names.setdefault(" ".join(found.text for found in one.report.conditions) or text, []).append(one.name)
     sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
@@ -145,13 +147,13 @@ def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, 
     """The cluster is only healthy if that is proved."""
     state, evidence, leadership = facts.state, facts.evidence, facts.leadership
     if any(not known.value.node and not known.value.is_confirmed for known in state.data_losses):
-        text = "The cluster reports less data than before. The next reports show whether it is lost."
+        text = "The cluster reports less data than before. The next reports will show whether it is lost."
         return Health.UNKNOWN, "Data may be lost", text
     if not evidence.valid:
         return Health.UNKNOWN, "Unknown", f"No {state.server} is reporting. {facts.writes.text}"
     if not leadership.exists:
         is_election = leadership.exists is False
-        text = "An election is in progress." if is_election else "No member is known to lead."
+        text = "An election is in progress." if is_election else "No leader is known."
         return Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}"
     leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
     unknown = [
@@ -163,14 +165,14 @@ def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, 
         return Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}"
     unseen = next((one for one in state.open_incidents if _may_go_on(one, facts)), None)
     if not unknown and unseen is not None:
-        return Health.UNKNOWN, "Unknown", f"{leader} Whether this is over is unknown: {unseen.sentence}"
+        return Health.UNKNOWN, "Unknown", f"{leader} It is unknown whether this is over: {unseen.sentence}"
     if not unknown and facts.writes.writes is not Writes.UNKNOWN and not evidence.is_partial:
         return Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}"
     sentences = [leader, _PARTIAL_LIST] if evidence.is_partial else [leader]
     if len(unknown) == 1 and unknown[0].reason is not None:
         sentences.append(unknown[0].reason.text)
     elif unknown:
-        sentences.append(f"Whether {members_text([one.id for one in unknown])} take part is unknown.")
+        sentences.append(f"The state of {members_text([one.id for one in unknown])} is unknown.")
     if facts.writes.writes is Writes.WORKING:
         return Health.UNKNOWN, "Writes work", " ".join(sentences)
     return Health.UNKNOWN, "Unknown", " ".join([*sentences, facts.writes.text])

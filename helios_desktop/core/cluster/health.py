@@ -147,7 +147,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     detail: str = "Waiting for the first status."
     since_ns: int | None = None
     writes: Writes = Writes.UNKNOWN
-    writes_text: str = "Whether writes work is unknown."
+    writes_text: str = "It is unknown whether writes work."
     has_leader: bool | None = None
     leader: str | None = None
     leader_since_ns: int | None = None

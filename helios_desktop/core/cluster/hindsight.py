@@ -92,7 +92,7 @@ def _takeover_cause(
         return "frozen", f"did not respond when {new.leader} was elected"
     spans = [span for span in facts.state.role_spans.get(old.leader, ())[-10:] if span.since_ns > old.since_ns]
     if old.term is not None and any(span.role in _DEPOSED and span.term == old.term for span in spans):
-        return "partitioned", "stepped down in its own term, as a leader does that has no majority"
+        return "partitioned", "stepped down in its own term, as a leader does when it loses its majority"
     led_ns = max((one.after_ns for one in observer.report.statuses if one.role is Role.LEADER), default=0)
     if led_ns > new.since_ns + NS // 2:
         # Without messages, a server that checks its quorum would have stepped down by then.

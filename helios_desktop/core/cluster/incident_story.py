@@ -141,7 +141,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     # An outage has one duration, which is that of the impact.
     is_outage = incident.outage is not None and not incident.nodes and incident.severity is Severity.CRITICAL
     has_end = rule is None or bool(rule.ends)
-    has_duration = has_end and later_ns is None and not is_outage
+    has_duration = has_end and later_ns is None and not (is_outage or incident.is_countdown)
     return IncidentStory(
         incident=incident,
         title=_capitalized(title, incident),
@@ -255,21 +255,23 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         slow = "slow or failing" if incident.has_failed_writes else "slow"
         parts.append((slow_ns, f"{slow} for {about} {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
-        verb = outage.verb if outage.shortest_ns else "perhaps paused"
+        verb = outage.verb if outage.shortest_ns else "possibly paused"
         where = "" if outage.is_proved else " on the observed members"
         verb = "no leader" if incident.is_logged and outage.is_leaderless else verb
-        parts.append((outage.began_ns[1], f"{verb} for {outage.text}{where}"))
+        parts.append((outage.began_ns[1], f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
-        return Statement("Stopped at times.", "That outage belongs to another incident.")
+        return Statement("Stopped intermittently.", "That outage belongs to another incident.")
     if parts:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
         return Statement(what, "" if outage is None else _outage_note(outage, incident, is_lasting=is_lasting))
     if incident.cause == "stopped" and not incident.is_probable and votes is not None and not votes.left:
-        return Statement("Stopped while no member ran.")
+        return Statement("Stopped while no member was running.")
     if incident.is_logged:
         return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
     if not incident.wrote:
-        return Statement("Unknown.", f"No write {'has been' if is_lasting else 'was'} seen in this time." * is_complete)
+        return Statement(
+            "Unknown.", f"No write {'has been' if is_lasting else 'was'} seen during this period." * is_complete
+        )
     return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
 
 
@@ -278,13 +280,13 @@ def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: 
         what = f"Unknown for {'about' if is_complete else 'at least'} {age_text(incident.unknown_s * NS)}."
         return Statement(what, "Otherwise no interruption was seen.")
     if incident.new_leader or any(one.kind == ELECTED_CLUE for one in incident.clues):
-        return Statement("No interruption was seen.", "A short pause during the election can be missed.")
+        return Statement("No interruption was seen.", "A short pause during the election could have been missed.")
     return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
 
 
 def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str:
     if not outage.is_proved:
-        return "Whether the others could write is unknown."
+        return "It is unknown whether the others could write."
     if outage.ended_ns is None:
         return "They have not recovered yet." if is_lasting else ""
     if incident.outages > 1:
@@ -297,7 +299,7 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
         return "The graph counts writes that were committed, but waited to be applied."
     if not outage.is_leaderless or outage.had_leader:
         return ""
-    return "The cluster had no leader." if outage.shortest_ns else "The election fell between two reports."
+    return "The cluster had no leader." if outage.shortest_ns else "The election happened between two reports."
 
 
 def _later_cause_ns(incident: Incident) -> int | None:
@@ -393,7 +395,7 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
     for first, *others in alike.values():
         what, stop, more = in_past_tense(first.text, (*incident.nodes, *state.members)).partition(". ")
         if names := sorted({one.node for one in others} - {first.node, ""}):
-            more = f"{more} The same goes for {members_text(names)}.".lstrip()
+            more = f"{more} The same applies to {members_text(names)}.".lstrip()
         line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message)
         if not (line.quote and any(one.source == line.source for one in lines)):
             lines.append(line)

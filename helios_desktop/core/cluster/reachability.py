@@ -74,7 +74,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
         text = "is leader" if leadership.term is None else f"is leader in term {leadership.term}"
         return _member(node, Reachability.REACHABLE, text, own if valid else _latest_report(evidence), Role.LEADER)
     if observer is not None and is_reported_stopped(observer):
-        text = f"is stopped, as its own {observer.server} reports"
+        text = "is stopped, according to its own gateway"
         return _member(node, Reachability.UNREACHABLE, text, own, since_ns=observer.report.reported_ns)
     witness = _find_witness(node, evidence, leadership)
     contact = None if witness is None else evidence.contacts(witness).get(node)
@@ -162,9 +162,9 @@ def _member_without_contact(node: str, evidence: Evidence, witness: str, contact
     is_back = shown_by.received_ns < (observer.steady_ns or 0) + NS
     has_run = observer.report.reported_ns > lost_ns + evidence.capabilities.contact_timeout_ns
     if contact.silent_ns < evidence.cut_off_ns or is_back or observer.opened_ns is None or not has_run:
-        text = f"runs, but has not responded to {witness} lately"
+        text = f"is running, but has not responded to {witness} recently"
         return _member(node, Reachability.UNKNOWN, text, shown_by, _own_role(observer), lost_ns)
-    member = _running_but_lost(node, evidence, f"runs, but {text}", shown_by, _own_role(observer))
+    member = _running_but_lost(node, evidence, f"is running, but {text}", shown_by, _own_role(observer))
     return replace(member, since_ns=lost_ns)
 
 
@@ -206,19 +206,19 @@ def _reporting_member(node: str, observer: ObserverState, evidence: Evidence, le
     """Assess a member that only its own server reports on."""
     report, role, own = observer.report, _own_role(observer), observer.report.last_report
     if evidence.has_no_leader(node):
-        return _member(node, Reachability.UNKNOWN, "runs, but has no leader", own, role)
+        return _member(node, Reachability.UNKNOWN, "is running, but has no leader", own, role)
     leader = evidence.valid.get(leadership.leader or "")
     led_ns = 0 if leader is None or leader.report.role is None else leader.report.role.at_ns
     if report.has_role(Role.LEADER):
         stopped = [other for other, one in evidence.observers.items() if is_reported_stopped(one)]
         if evidence.lacks_quorum_without(len(evidence.voters.intersection(stopped))):
-            return _member(node, Reachability.REACHABLE, "reports that it runs", own, role)
+            return _member(node, Reachability.REACHABLE, "reports that it is running", own, role)
         if leadership.exists is False and evidence.has_majority(node, evidence.cut_off_ns) is False:
             return _running_but_lost(node, evidence, "claims leadership, but has no majority", own, role)
         # Its report came after that of the new leader, so it does not just come from before the election.
         is_deposed = leader is not None and (report.present_term or 0) < (leadership.term or 0)
         if is_deposed and evidence.is_running(node, report.reported_ns - NS // 2) and report.reported_ns > led_ns + NS:
-            return _running_but_lost(node, evidence, "takes no part in the term of the leader", own, role)
+            return _running_but_lost(node, evidence, "is not participating in the leader's term", own, role)
         return _member(node, Reachability.UNKNOWN, "claims leadership, which is not confirmed", own)
     status = evidence.status(node)
     if observer.capabilities.is_own_process:
@@ -234,8 +234,10 @@ def _reporting_member(node: str, observer: ObserverState, evidence: Evidence, le
             )
         )
     if is_following or leadership.exists is False or leadership.gets_no_responses:
-        return _member(node, Reachability.REACHABLE, "reports that it runs", own, role)
-    return _member(node, Reachability.UNKNOWN, "runs. Whether the leader gets its responses is unknown", own, role)
+        return _member(node, Reachability.REACHABLE, "reports that it is running", own, role)
+    return _member(
+        node, Reachability.UNKNOWN, "is running. It is unknown whether the leader gets its responses", own, role
+    )
 
 
 def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> MemberHealth:
@@ -245,7 +247,7 @@ def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> Mem
         since_ns = member_since_ns(evidence.state, node)
         return _member(node, Reachability.UNREACHABLE, "was added, but has not been started", latest, since_ns=since_ns)
     if observer is not None and evidence.measurements(node):
-        text = "runs, but its status times out" if observer.report.timed_out else "has not sent its last status"
+        text = "is running, but its status times out" if observer.report.timed_out else "has not sent its last status"
         return _member(node, Reachability.UNKNOWN, text, observer.report.measured)
     last_ns = None if observer is None else observer.last_ns
     measured = [other for other in evidence.observers if evidence.measurements(other)]

@@ -84,7 +84,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
     elif status.role is Role.UNKNOWN:
         text = "has not logged its role"
     else:
-        text = "has no leader" if status.leader is None else "has not logged a change of the leader yet"
+        text = "has no leader" if status.leader is None else "has not logged a leader change yet"
     shown_by = None if status is None else evidence.valid[node].report.last_report
     return MemberHealth(node, role, reachability, Reason(f"{node} {text}.", level, node, shown_by))
 

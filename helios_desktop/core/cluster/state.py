@@ -160,7 +160,7 @@ class ObserverState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """The kind of server, for messages: "member" or "gateway"."""
+        """The kind of server, for messages: "member" or "server"."""
         return self.capabilities.server
 
     @property
@@ -350,7 +350,7 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     @property
     def server(self) -> str:
-        """What messages call the servers of this cluster: "member" or "gateway"."""
+        """What messages call the servers of this cluster: "member" or "server"."""
         return next((observer.server for observer in self.observers.values()), "server")
 
     @property

@@ -65,7 +65,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     """
 
     writes: Writes = Writes.UNKNOWN
-    text: str = "Whether writes work is unknown."
+    text: str = "It is unknown whether writes work."
     blocked: Mapping[str, str] = MappingProxyType({})
     is_blocked_here: bool = False
     troubled: tuple[str, ...] = ()
@@ -196,12 +196,12 @@ def _why_blocked(evidence: Evidence, node: str) -> str:
         since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
         return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
     if _is_stuck_leader(evidence, node):
-        return "commits nothing, although writes wait"
+        return "commits nothing, although writes are pending"
     standing = _standing(statuses, "applied_index")
     if _span_ns(standing) < blocked_ns:
         return ""
     if (standing[0].unapplied and standing[1].unapplied) or _twice(evidence, node, "pending"):
-        return "applies nothing, although writes wait"
+        return "applies nothing, although writes are pending"
     if standing[0].role is Role.LEADER:
         return "has no majority" if evidence.has_majority(node) is False else ""
     leader = standing[0].leader or ""
@@ -267,7 +267,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
     is_unmeasured = evidence.capabilities.is_own_process and not any(map(evidence.measurements, active))
     if is_unmeasured and len(history.rises) == _KEPT_RISES and usual_ns and quiet_ns <= _SUSPICIOUS_NS:
-        text = f"No writes for {age_text(quiet_ns)}. Without metrics, it is unknown whether any wait."
+        text = f"No writes for {age_text(quiet_ns)}. Without metrics, it is unknown whether any are pending."
         return WriteVerdict(Writes.UNKNOWN, text, blocked)
     seen_ns = min(quiet_ns, evidence.now_ns - history.since_ns)
     is_long = history.highest is not None and seen_ns > period_ns + evidence.paced(2 * NS)

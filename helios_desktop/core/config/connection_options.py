@@ -14,10 +14,10 @@ def _file_option(*names: str, meaning: str) -> Callable[[_Callback], _Callback]:
 
 
 _OPTIONS: Final = (
-    click.option("--endpoints", metavar="URLS", help="The members of etcd, as for etcdctl."),
+    click.option("--endpoints", metavar="URLS", help="The etcd endpoints, as for etcdctl."),
     click.option("--user", "username", metavar="NAME", default="", help="Username."),
-    _file_option("--password-file", meaning="File with the password in its first line."),
-    _file_option("--token-file", meaning="File with the token in its first line."),
+    _file_option("--password-file", meaning="File with the password on its first line."),
+    _file_option("--token-file", meaning="File with the token on its first line."),
     _file_option("--ca-file", "--cacert", meaning="Trust the certificates in this file (PEM)."),
     _file_option("--cert", "cert_file", meaning="Client certificate (PEM)."),
     _file_option("--key", "key_file", meaning="Private key of the client certificate (PEM)."),

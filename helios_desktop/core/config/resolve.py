@@ -202,7 +202,7 @@ def _addresses(name: str, saved_cluster: SavedCluster | None, saved_clusters: Sa
     if saved_cluster is None and not _looks_like_address(name):
         names = ", ".join(saved_cluster.name for saved_cluster in saved_clusters.list())
         existing = f"Saved clusters: {names}." if names else "There are no saved clusters."
-        hint = f"For a host, add a scheme: ssh://{name} for etcd, or http://{name}:8080 for a gateway."
+        hint = f"For a host, add a scheme: ssh://{name} for etcd, or http://{name}:8080 for a gateway or a recorder."
         raise InvalidSourceError(f"No saved cluster named “{name}”. {existing} {hint}")
     try:
         return parse_addresses(name if saved_cluster is None else "\n".join(saved_cluster.addresses))
@@ -353,7 +353,7 @@ def _secret_in(path: Path | None, read: Callable[[str], str] = _first_line) -> s
         raise ResolveError(f"{path} is not a text file: its first line must be the secret.") from None
     except OSError as error:
         reason = error.strerror or os.strerror(error.errno or 0)
-        raise ResolveError(f"Cannot read {path}: {reason}. Check name and permissions.") from None
+        raise ResolveError(f"Cannot read {path}: {reason}. Check the path and its permissions.") from None
     if not secret:
         raise ResolveError(f"{path} is empty: its first line must be the secret.")
     return secret

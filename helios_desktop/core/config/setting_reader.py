@@ -56,7 +56,7 @@ def is_valid(path: tuple[str, ...], value: object, root: type[Struct]) -> bool:
 
 def example_text(root: type[Struct], introduction: str) -> str:
     """Return the text of a new file, in which every setting is a comment with its help and its default value."""
-    lines = _comment(f"{introduction} Remove the # before a line to set it. The value behind the # is the default.")
+    lines = _comment(f"{introduction} Remove the # before a line to set it. The value shown is the default.")
     for section in sections_of(root):
         lines += ["", *_comment(section.about), f"[{section.name}]"]
         for setting in section.settings:

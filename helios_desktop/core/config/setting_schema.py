@@ -102,7 +102,7 @@ class Setting(Struct, frozen=True):
     def wanted(self) -> str:
         """The valid values as a clause, for example “a whole number from 1 to 3650”."""
         if self.example and isinstance(self.type, inspect.StrType):
-            return f"a text like {self.example}"
+            return f"a string like {self.example}"
         return _valid_values(self.type)
 
 
@@ -139,13 +139,13 @@ def _valid_values(of: inspect.Type) -> str:
         case inspect.UnionType(types=(first, inspect.NoneType())):
             return _valid_values(first)
         case inspect.VarTupleType():
-            return "a list of texts in quotes"
+            return "a list of quoted strings"
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return f"a list of any of {_quoted(values)}"
         case inspect.DictType(value_type=value):
             return f"names, and for each {_valid_values(split_annotated(value)[0])}"
         case _:
-            return "a text in quotes"
+            return "a quoted string"
 
 
 def _quoted(values: Sequence[object]) -> str:

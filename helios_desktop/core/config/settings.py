@@ -19,7 +19,7 @@ _TIME: Final = r"([01][0-9]|2[0-3]):[0-5][0-9]"
 _WEB_URL: Final = r"https?://[^\s/]\S*"
 _KIND_NAMES: Final = {
     "incident": "Incidents",
-    "observer_lost": "Gateway unreachable",
+    "observer_lost": "Server unreachable",
     "not_recording": "Recording failed",
 }
 _DAY_NAMES: Final = {
@@ -106,7 +106,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         frozenset[AlertKind],
         setting_info(
             "Notify me about",
-            "Also when resolved, with the duration. Other alerts are not listed.",
+            "You are also notified when they are resolved, with the duration. Other alerts are not listed.",
             synonyms="notification, alarm",
             choices=_KIND_NAMES,
         ),
@@ -168,7 +168,8 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         Meta(pattern=rf"\A({_WEB_URL})?\Z"),
         setting_info(
             "Heartbeat",
-            "helios-gateway posts to this URL every minute while it observes, records and delivers. Keep it secret.",
+            "A recorder posts to this URL every minute, as long as monitoring, recording and alert delivery work. "
+            "Keep it secret.",
             synonyms="dead man's switch, Healthchecks, watchdog, ping",
             example='"https://hc-ping.com/KEY"',
             is_secret=True,
@@ -214,6 +215,6 @@ class Settings(Struct, frozen=True, forbid_unknown_fields=True):
     window: Annotated[WindowSettings, setting_info("Window")] = WindowSettings()
     recording: Annotated[
         RecordingSettings,
-        setting_info("Recording", "While settings.toml has a mistake, no recorded data is deleted."),
+        setting_info("Recording", "While settings.toml has an error, no recorded data is deleted."),
     ] = RecordingSettings()
     alerts: Annotated[AlertSettings, setting_info("Alerts")] = AlertSettings()

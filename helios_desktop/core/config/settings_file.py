@@ -20,7 +20,7 @@ from helios_desktop.core.config.toml_file import (
 
 FILE: Final = "settings.toml"
 INTRODUCTION: Final = (
-    "Changes take effect immediately, also in an open window; the dialog “Settings” changes this file, too."
+    "Changes take effect immediately, even in an open window. The Settings dialog also edits this file."
 )
 
 

@@ -121,7 +121,7 @@ def parse(text: str) -> dict[str, Any]:
         found = _SYNTAX_ERROR.fullmatch(str(error))
         reason = str(error) if found is None else found["reason"]
         if reason == "Invalid value":
-            reason = "Invalid value: a text needs quotes"
+            reason = "Invalid value: a string needs quotes"
         last = text.removesuffix("\n").count("\n") + 1
         raise TomlSyntaxError(int(found["line"]) if found and found["line"] else last, reason) from None
     except (ValueError, RecursionError):

@@ -222,8 +222,7 @@ def _leadership_text(leadership: LeadershipSummary) -> str:
         parts.append(f"{count_text(leadership.elections)} changes")
     if leadership.outages:
         longest = max(leadership.outages, key=lambda outage: outage.shortest_ns)
-        count = len(leadership.outages)
-        parts.append(f"no leader for {longest.text}" + (f" (the longest of {count})" if count > 1 else ""))
+        parts.append(f"no leader{longest.for_text}{longest.among(len(leadership.outages))}")
     return ", ".join(parts)
 
 

@@ -303,7 +303,7 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     if not is_polled:
         parts.append(f"{counters.pushed} pushed")
     if counters.inferred:  # only changes that the gateway should have pushed, so fewer than there are inferred events
-        parts.append(f"{counters.inferred} not pushed, but inferred")
+        parts.append(f"{counters.inferred} inferred without a notification")
     if counters.rest_responses and not is_polled:
         parts.append(plural(counters.rest_responses, "REST response"))
     if observer.clock_offset_ns is not None:

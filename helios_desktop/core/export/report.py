@@ -55,7 +55,7 @@ _NAME_LENGTH: Final = 18
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _NOTABLE: Final = frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL})
-_FROM_LOGS: Final = "Source: logs, which show faults and elections, but no metrics, and no writes that worked"
+_FROM_LOGS: Final = "Source: logs, which show faults and elections, but neither metrics nor successful writes"
 _PARTS_PER_WRITE: Final = 100
 _SIGNS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",

@@ -147,13 +147,14 @@ def _members_text(summary: RangeSummary) -> str:
     partly = [node for node in nodes if node not in steady and node not in never]
     reporting = {one.node for session in summary.sessions for one in session.end.observers.values()}
     # A quiet log does not prove that its member took part.
-    verdict = "The logs show no loss of {}." if summary.end.has_hindsight else "{} took part throughout."
-    sentences = [verdict.format(members_text(steady))] if steady else []
+    verdict = "The logs do not show {} down or cut off." if summary.end.has_hindsight else "{} took part throughout."
+    names = members_text(steady).replace(" and ", " or " if summary.end.has_hindsight else " and ")
+    sentences = [verdict.format(names)] if steady else []
     if partly:
         longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))
-        sentences.append(f"Whether {members_text(partly)} took part is unknown for up to {longest}.")
+        sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly)} took part.")
     if never:
-        sentences.append(f"Whether {members_text(never)} took part is unknown.")
+        sentences.append(f"It is unknown whether {members_text(never)} took part.")
     if indirect := [node for node in nodes if node not in reporting and node not in never]:
         sentences.append(f"Only the other members reported on {members_text(indirect)}.")
     return " ".join(sentences)
@@ -176,11 +177,11 @@ def _leader_text(summary: RangeSummary) -> str:
     if len(leaders) > 1:
         text = f"The leaders were {members_text(leaders)}."
     elif (spans[0][0].elected_ns or 0) >= summary.sessions[0].since_ns:
-        text = f"The leader was {leaders[0]}, from its election on."
+        text = f"The leader was {leaders[0]}, elected during this period."
     else:
         # Only the term proves that there was no election between two reports.
         is_proved = not unknown_ns and spans[0][0].term is not None
-        text = f"The leader was {leaders[0]}{', without an election' * is_proved}."
+        text = f"The leader was {leaders[0]}{', and there was no election' * is_proved}."
     return f"{text} For {age_text(unknown_ns)}, the leader is unknown." if unknown_ns else text
 
 
@@ -223,9 +224,9 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
 def _limits_text(measured: Sequence[Measured]) -> str:
     limited = [one for one in measured if one.limit]
     if high := [f"{one.title} ({one.worst} on {one.member}, limit {one.limit})" for one in limited if one.is_high]:
-        others = " The other values stayed within their limits." * (len(high) < len(limited))
-        return f"Above the limit at times, without an incident: {names_text(high)}.{others}"
-    return f"All {count_text(len(limited))} values that have a limit stayed within it." if limited else ""
+        others = " The other measurements stayed within their limits." * (len(high) < len(limited))
+        return f"Above the limit at times, without causing an incident: {names_text(high)}.{others}"
+    return f"No measurement exceeded its limit ({count_text(len(limited))} checked)." if limited else ""
 
 
 def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: Sequence[str]) -> str:

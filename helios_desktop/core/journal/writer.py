@@ -24,7 +24,7 @@ from helios_desktop.core.model.compression import compress
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.observation import Kind, Observation, clock_change
 
-NOT_FETCHED: Final = "not fetched from the gateway yet"
+NOT_FETCHED: Final = "not fetched from the recorder yet"
 """The reason of a gap that the recording of a gateway will fill."""
 
 

@@ -59,8 +59,8 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "latency": EventType(
         Severity.INFO,
         "Round-trip time of the leader's RPCs to each peer. Heartbeats must be much faster than the election "
-        "timeout, or followers start needless elections (Raft paper §5.6). One slow peer: "
-        "check its disk and network. All slow: check the leader's.",
+        "timeout, or followers start needless elections (Raft paper §5.6). If one peer is slow, check its disk and "
+        "network. If all are slow, check those of the leader.",
     ),
     "uptime": EventType(
         Severity.INFO,
@@ -76,7 +76,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "custom_metrics": EventType(
         Severity.INFO,
         "Metrics of the application on top of Raft. Counters only rise and reset to zero on restart; "
-        "gauges go up and down. Before you blame a jump, check for leader changes and latency around {at}.",
+        "gauges go up and down. If a value jumps, first check for leader changes and latency around {at}.",
     ),
     "error": EventType(
         Severity.WARNING,
@@ -91,7 +91,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "malformed": EventType(
         Severity.WARNING,
         "A message that could not be parsed; it was ignored. Check the raw text: "
-        "a proxy may have answered instead of the server, or the server runs another version.",
+        "a proxy may have answered instead of the server, or the server runs a different version.",
     ),
     "connection": EventType(
         Severity.INFO,
@@ -133,8 +133,8 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "leader_lost": EventType(
         Severity.CRITICAL,
         "No leader: nothing can be committed until a majority elects one (Raft paper §5.2). That should take "
-        "little more than an election timeout. If it lasts, too few members reach each other: "
-        "count the reachable ones, and check the log of {node} around {at} for why it lost leadership.",
+        "little more than an election timeout. If it lasts, too few members can reach each other: count"
+        " the reachable ones, and check the log of {node} around {at} for why it lost leadership.",
         synonyms="election quorum failover outage down",
     ),
     "term_change": EventType(
@@ -147,7 +147,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     "node_unreachable": EventType(
         Severity.CRITICAL,
         "The node is stopped, or the leader gets no response from it. The cluster keeps working while a majority "
-        "is left (Raft paper §5.5), but tolerates one failure less. Check that {node} and its machine are "
+        "is left (Raft paper §5.5), but tolerates one less failure. Check that {node} and its machine are "
         "running; if they are, test the network to the leader in both directions.",
         synonyms="down dead offline partition heartbeat",
     ),
@@ -179,14 +179,14 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "incident": EventType(
         Severity.WARNING,
-        "Something needs attention, but no outage was seen so far. The events around this time belong to it. "
-        "If a member is lost, bring it back soon: the cluster tolerates one failure less until then.",
+        "Something needs attention, but no outage has been seen so far. The events around this time belong to it. "
+        "If a member is lost, bring it back soon: the cluster tolerates one less failure until then.",
         synonyms="problem trouble failure partition stopped frozen flapping",
     ),
     "outage": EventType(
         Severity.CRITICAL,
-        "Writes have stopped, or data may be lost. Start with the members that are lost: "
-        "a majority must run and reach each other before a leader can be elected (Raft paper §5.2).",
+        "Writes have stopped, or data may be lost. Start with the members that are down or cut off: "
+        "a majority must be running and able to reach each other before a leader can be elected (Raft paper §5.2).",
         synonyms="down incident quorum no leader stuck hang split brain data loss",
     ),
     "incident_noted": EventType(
@@ -201,7 +201,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "incident_resolved": EventType(
         Severity.NOTICE,
-        "It is over, and this is what happened. “Probably” means that another cause would look the same.",
+        "The incident is over; this is its summary. “Probably” means that another cause would look the same.",
         synonyms="recovered fixed over transfer",
     ),
     "node_crashed": EventType(
@@ -227,7 +227,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
 _UNKNOWN_TYPE: Final = EventType(
     Severity.NOTICE,
     "A message of a type that this version does not know; it is kept unchanged. "
-    "The gateway may be newer than this program: see its release notes.",
+    "The server may be newer than this program: see its release notes.",
 )
 PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
 """Messages that arrive regularly, whether anything has changed or not."""

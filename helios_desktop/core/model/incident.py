@@ -14,6 +14,7 @@ from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
 FAILED_CLUE: Final = "slow_writes:failed"
+_UNKNOWN_DURATION: Final = "unknown duration"
 _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
 """For the causes whose names do not fit after "probably"."""
 
@@ -74,23 +75,32 @@ class Outage(Struct, frozen=True, gc=False):
         step_ns = NS // 10 if (self.longest_ns or self.shortest_ns) < 60 * NS else NS
         shortest_ns = self.shortest_ns // step_ns * step_ns
         if self.longest_ns is None:
-            return f"at least {duration_text(shortest_ns)}" if shortest_ns else "an unknown time"
+            return f"at least {duration_text(shortest_ns)}" if shortest_ns else _UNKNOWN_DURATION
         return duration_range_text(shortest_ns, -(-self.longest_ns // step_ns) * step_ns)
+
+    @property
+    def for_text(self) -> str:
+        """Its duration for the end of a phrase: ` for 0.9 to 2.1 s`; "" if nothing is known about it."""
+        return "" if self.text == _UNKNOWN_DURATION else f" for {self.text}"
+
+    def among(self, count: int) -> str:
+        """Return what follows its phrase if it is the longest of `count` outages."""
+        return f" ({'longest' if self.for_text else 'one'} of {count} interruptions)" if count > 1 else ""
 
     @property
     def phrase(self) -> str:
         """What it meant for writes, such as `writes were stopped for 0.9 to 2.1 s`."""
         if not self.is_proved:
-            return f"the observed members could not write for {self.text}"
+            return f"the observed members could not write{self.for_text}"
         if self.ended_ns is None:
-            return f"writes have been {self.verb} for {self.text}"
+            return f"writes {'have been' if self.for_text else 'are'} {self.verb}{self.for_text}"
         what = f"were {self.verb}" if self.shortest_ns else "may have paused"
-        return f"writes {what} for {self.text}"
+        return f"writes {what}{self.for_text}"
 
     @property
     def leaderless_phrase(self) -> str:
         """What logs prove of it. Writes can have been stopped for longer, while there was a leader."""
-        return f"{'there was' if self.is_proved else 'the observed members had'} no leader for {self.text}"
+        return f"{'there was' if self.is_proved else 'the observed members had'} no leader{self.for_text}"
 
 
 class Ending(StrEnum):
@@ -207,6 +217,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         return self.until_ns or self.back_ns
 
     @property
+    def is_countdown(self) -> bool:
+        """Whether its sentence says how much time is left. Its own duration beside that would only confuse."""
+        return self.cause == "certificate"
+
+    @property
     def has_failed_writes(self) -> bool:
         """Whether writes were seen to fail while they were slow."""
         return any(one.kind == FAILED_CLUE for one in self.clues)
@@ -215,7 +230,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def writes_text(self) -> str:
         """What it meant for writes apart from its own outage, as a sentence; "" if that is unknown."""
         if self.saw_outage and self.outage is None:
-            return "Writes were stopped at times."
+            return "Writes were stopped intermittently."
         if self.slow_s >= NOTICEABLE_S:
             return "Writes were slow or failed." if self.has_failed_writes else "Writes were slow."
         is_proved = self.wrote and self.outage is None and self.unknown_s < NOTICEABLE_S and self.new_leader is None
@@ -247,12 +262,12 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             parts[0] += ", until it was removed" if len(self.nodes) == 1 else ", until they were removed"
         if self.new_leader not in (None, *self.nodes):
             parts.append(f"{self.new_leader} took over")
-        if self.outage is not None and self.outage.ended_ns is not None:
-            phrase = (
-                self.outage.leaderless_phrase if self.is_logged and self.outage.is_leaderless else self.outage.phrase
-            )
+        if (outage := self.outage) is not None and outage.ended_ns is not None:
+            phrase = outage.leaderless_phrase if self.is_logged and outage.is_leaderless else outage.phrase
+            if phrase.startswith("writes were refused") and parts[-1].endswith(" blocked writes"):
+                phrase = parts[-1] + outage.for_text
             parts = [part for part in parts if not phrase.startswith(part)]
-            parts.append(phrase + (f" (the longest of {self.outages})" if self.outages > 1 else ""))
+            parts.append(phrase + outage.among(self.outages))
         return "; ".join(parts)
 
     def record(self) -> dict[str, object]:

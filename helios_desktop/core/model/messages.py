@@ -571,7 +571,7 @@ class ServerError(Struct, frozen=True, gc=False, omit_defaults=True):
     lost: BoundedInt | None = None
 
     def summary(self, _event_type: str) -> str:
-        return self.error or "error without a text"
+        return self.error or "error without a message"
 
     def record(self) -> dict[str, object]:
         return {"error": self.error}

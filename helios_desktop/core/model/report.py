@@ -87,7 +87,7 @@ class Sourced(Struct, Generic[T], frozen=True, gc=False):
 class Capabilities(Struct, frozen=True, gc=False):
     """What a server is able to report. The rest of the program asks this, and never which source it is.
 
-    server:             what messages call the server: "gateway" or "member"
+    server:             what messages call it: "member", or "server" for a gateway, a recorder or the demo server
     is_own_process:     the server is the member itself, so that they run and stop together
     has_hindsight:      it reads logs of the past. It reports each change at its true time, and proves all faults and
                         outages itself, as conditions. There is no connection, and a tick only after a change
@@ -105,7 +105,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     tool_login:         the arguments of ssh for the machine on which `{etcdctl}` has to run; none for this one
     """
 
-    server: str = "gateway"
+    server: str = "server"
     is_own_process: bool = False
     has_hindsight: bool = False
     status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS

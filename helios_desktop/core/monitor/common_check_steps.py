@@ -157,7 +157,7 @@ class SessionChecks:
             text = " ".join(one.text for one in found.report.conditions)
             return Verdict(Outcome.FAILED, text, WAY_OUT_ADVICE, Cause.TIMEOUT)
         if report.status is None and report.timed_out is not None:
-            text = f"The {observer.server} runs, but its status timed out."
+            text = f"The {observer.server} is running, but its status timed out."
             advice = "Check its disk, and whether it is being defragmented."
             return Verdict(Outcome.FAILED, text, advice, Cause.TIMEOUT)
         if report.status is None:

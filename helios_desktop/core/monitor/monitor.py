@@ -433,7 +433,7 @@ class Monitor:
             else:
                 state, series = restore_foreign(checkpoint.state), SeriesStore()
         except (CheckpointError, SamplesError) as error:
-            _log.error("the gateway's checkpoint is invalid: %s", error)
+            _log.error("the recorder's checkpoint is invalid: %s", error)
             return False
         self._apply()
         if self._history_fetcher is None:
@@ -464,7 +464,7 @@ class Monitor:
         try:
             await self._history_fetcher(self.history, session.download_recording, self._notify_of_jump)
         except (CallError, RecordingError, *FAILURES) as error:
-            _log.warning("the gateway's recording was not fetched: %s", error)
+            _log.warning("the recorder's history was not fetched: %s", error)
 
     def _on_relay_session(self, observation: Observation) -> None:
         """Handle what happens to the connection to the gateway: without it, nothing is known about any member."""

@@ -181,7 +181,7 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
     name = f"{cluster} ({environment})" if environment else cluster
     if until_ns is not None:
         length = plain_numbers(age_text(until_ns - since_ns))
-        unseen = f"This is no longer so. Its end was not observed; it lasted at most {length}."
+        unseen = f"This condition no longer applies. Its end was not observed; it lasted at most {length}."
         text = f"Resolved: {name}: {summary} {f'It lasted {length}.' if notification.is_end_seen else unseen}"
     else:
         since = date_time_text(since_ns, TimeStyle.UTC, with_zone=True)
@@ -327,7 +327,7 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
                     await process.is_output_closed.wait()
     except TimeoutError:
         sentence = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
-        raise DeliveryError(sentence, "Run it in a terminal to see what it waits for.") from None
+        raise DeliveryError(sentence, "Run it in a terminal to see what it is waiting for.") from None
     finally:
         await process.has_exited.wait()
         if printed := detail_of(process.output.decode(errors="replace")):

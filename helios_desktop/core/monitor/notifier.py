@@ -186,7 +186,7 @@ class Notifier:
         if entries != self._entries:
             entries, dropped = notification_log.pruned(entries, channels_of(self._settings()))
             if dropped:
-                _log.error("too many alerts wait for their delivery; dropped the oldest %d", dropped)
+                _log.error("too many alerts are waiting for delivery; dropped the oldest %d", dropped)
         if entries != self._entries:
             self._entries = entries
             self._is_saved.clear()
@@ -240,7 +240,7 @@ class Notifier:
             except OSError as error:
                 problem = f"Cannot store which alerts were sent: {error.strerror or error}."
                 if problem != self._save_problem:
-                    _log.error("%s: %s After a restart, their ends may not be sent.", self._path, problem)
+                    _log.error("%s: %s After a restart, their resolutions may not be sent.", self._path, problem)
         self._save_problem = problem
 
     async def _deliver_all(self, channel: AlertChannel) -> None:
@@ -288,7 +288,7 @@ def _read(path: Path) -> NotificationLog:
         with path.open("rb") as file:
             log: NotificationLog = msgspec.json.decode(file.read(_MAX_BYTES), type=NotificationLog)
     except (OSError, *DECODE_ERRORS) as error:
-        _log.error("%s is ignored, so the ends of earlier alerts are not sent: %s", path, error)
+        _log.error("%s is ignored, so resolutions of earlier alerts are not sent: %s", path, error)
         return {}
     return log
 

@@ -5,7 +5,7 @@ from typing import Final
 
 from helios_desktop.core.model.observation import Cause
 
-SERVER: Final = "gateway"
+SERVER: Final = "server"
 """The default for `{server}` in the messages."""
 MEMBER: Final = "member"
 MAX_DETAIL_CHARACTERS: Final = 200
@@ -25,7 +25,7 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     Cause.TIMEOUT: ("Connection timed out.", "Check the address; a firewall may be dropping packets."),
     Cause.NO_RESPONSE: (
         "Timed out: the {server} accepts connections, but does not respond.",
-        "Check its log: it may be frozen, wait for a quorum after its start, or be at its limit of open files.",
+        "Check its log: it may be frozen, waiting for a quorum after starting, or at its open file limit.",
     ),
     Cause.TLS: (
         "TLS connection failed.",
@@ -59,7 +59,7 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     ),
     Cause.OTHER_CLUSTER: (
         "Not watched: a {server} had this address earlier, but it may belong to another cluster now.",
-        "Add the address of a {server} that runs.",
+        "Add the address of a running {server}.",
     ),
     Cause.SERVER_ERROR: (
         "The {server} returned a server error (5xx).",
@@ -88,20 +88,23 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         "Check the network path to the {server}, and that it is running.",
     ),
     Cause.HUB_NOT_RUNNING: (
-        "Connected, but the {server} sends nothing: its WebSocket hub is not running.",
-        "Restart the {server}, and make sure that it starts its WebSocket hub (Gateway.Start).",
+        "Connected, but the gateway sends nothing: its WebSocket hub is not running.",
+        "Restart the gateway, and make sure that it starts its WebSocket hub (Gateway.Start).",
     ),
     Cause.RAFT_NOT_ENABLED: (
         "Connected, but Raft is not enabled on this node.",
-        "Start the node with Raft enabled, or connect to the {server} of another node.",
+        "Start the node with Raft enabled, or connect to the gateway of another node.",
     ),
     Cause.NO_STATUS: (
         "Connected, but no status received.",
         "Check the {server}'s log for status errors; Raft may be disabled.",
     ),
     Cause.STATUS_TIMED_OUT: (
-        "The {server} runs and serves its metrics, but no status: it probably waits for a quorum, or for its disk.",
-        "Start the members that are stopped. If they all run, check its log.",
+        (
+            "The {server} is running and serves metrics, but no status: it is probably waiting for a quorum, or for "
+            "its disk."
+        ),
+        "Start any stopped members. If all are running, check its log.",
     ),
     Cause.STATUS_BY_REST: (
         "No status over WebSocket; polling over REST instead.",
@@ -139,11 +142,11 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
     ),
     Cause.NO_ETCD: (
         "SSH works, but no etcd was found on this machine.",
-        "Name a control plane node. For another port than the usual one, use ssh://HOST/127.0.0.1:PORT.",
+        "Name a control plane node. For a non-standard port, use ssh://HOST/127.0.0.1:PORT.",
     ),
     Cause.SLEPT: (
         "Disconnected: this machine was asleep or frozen.",
-        "It reconnects by itself; the missing time shows as a gap.",
+        "It reconnects automatically; the missing time shows as a gap.",
     ),
     Cause.INTERNAL_ERROR: (
         "Disconnected: internal error in Helios Desktop.",
@@ -176,7 +179,8 @@ _NEXT_STEPS: Final = {
     "has no openssl": f"Install openssl there. {_OWN_FILES}",
     "has no bash": f"Install bash there. {_OWN_FILES}",
     "sshd refused another session": "Set MaxSessions to at least 3 in its sshd_config, then reconnect.",
-    "the node's client certificate": "Renew it on the node, as with `kubeadm certs renew all`. It is used at once.",
+    "the node's client certificate": "Renew it on the node, for example with `kubeadm certs renew all`. The new one "
+    "is used immediately.",
     "by the node's CA": "Check the certificates of etcd on the node, and renew them if they have expired.",
     "the node has the certificates": "Check the port, or remove the files of the earlier installation.",
     "no certificates in a known place": "Set a CA file, a client certificate and its key: SSH then forwards the port.",
@@ -184,7 +188,7 @@ _NEXT_STEPS: Final = {
     "renewed client certificate": _RENEWAL,
     "your client certificate expired": f"Renew it. {_RENEWAL}",
     "is not valid before": _CLOCK,
-    "lacks the usage clientAuth": "Use a certificate for clients instead of one for a server.",
+    "lacks the usage clientAuth": "Use a client certificate instead of a server certificate.",
     "rejected your client certificate": (
         "Use one from the CA that the {server} trusts for clients. If it is from that CA, check the {server}'s clock."
     ),

@@ -89,9 +89,9 @@ class Tls:
             # OpenSSL does not say which of the two files it cannot read.
             path = self.key_file or path if path == self.cert_file and os.access(path, os.R_OK) else path
             reason = error.strerror or os.strerror(error.errno or 0)
-            raise TrustError(f"Cannot read {path}: {reason}. Check name and permissions.") from None
+            raise TrustError(f"Cannot read {path}: {reason}. Check the path and its permissions.") from None
         except ValueError:  # the file of saved clusters can contain a null character
-            raise TrustError(f"Cannot read {path}: invalid file name. Check name and permissions.") from None
+            raise TrustError(f"Cannot read {path}: invalid file name. Check the path and its permissions.") from None
         # Go, and so etcdctl, accepts a CA without a key usage, and trusts an intermediate CA by itself.
         context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
         if self.skips_verify:

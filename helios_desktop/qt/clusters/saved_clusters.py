@@ -147,7 +147,7 @@ class SavedClusterRow(RowButton):
         self._symbol = ""
         self._state = self._opened = ("", "")
         if needs_login:
-            self._symbol, self._state = "question", ("Open in the last session", "Its password is not saved")
+            self._symbol, self._state = "question", ("Open in the last session", "Password not saved")
         self._update()
 
     def show_history(self, history: ClusterHistory | None, now_ns: int) -> None:

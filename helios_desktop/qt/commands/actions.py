@@ -62,7 +62,7 @@ def needs_demo(context: ActionContext) -> str:
 
 def needs_data_hashes(context: ActionContext) -> str:
     """Require a connection to members that can compute a hash of their data."""
-    return needs_connection(context) or ("" if context.compares_data else "Only members of etcd can do that.")
+    return needs_connection(context) or ("" if context.compares_data else "Available only for etcd.")
 
 
 def needs_live_cluster(context: ActionContext) -> str:

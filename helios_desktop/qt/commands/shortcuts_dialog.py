@@ -53,7 +53,7 @@ class ShortcutsDialog(ModalDialog):
         self.nothing.setVisible(not self.model.rowCount())
 
     def _build(self) -> None:
-        self.search.setPlaceholderText("Search by name or keys, for example Ctrl+B")
+        self.search.setPlaceholderText("Search by name or shortcut, for example Ctrl+B")
         self.search.setAccessibleName("Search keyboard shortcuts")
         self.list.setModel(self.model)
         self.list.setItemDelegate(self._delegate)

@@ -23,10 +23,10 @@ _PHRASES: Final = {
     CheckStep.ADDRESS: ("{port} is open", "{port} cannot be reached"),
     CheckStep.TLS: ("Server certificate is trusted", "No trusted TLS connection"),
     CheckStep.CLIENT_CERTIFICATE: ("Client certificate is accepted", "etcd refused the client certificate"),
-    CheckStep.HTTP: ("", "No gateway responds"),
-    CheckStep.LOGIN: ("", "No login is possible"),
-    CheckStep.CREDENTIALS: ("Signed in", "The gateway refused the login"),
-    CheckStep.ADMIN: ("", "The gateway denied access"),
+    CheckStep.HTTP: ("", "No response from the server"),
+    CheckStep.LOGIN: ("", "Cannot sign in"),
+    CheckStep.CREDENTIALS: ("Signed in", "The server refused the login"),
+    CheckStep.ADMIN: ("", "The server denied access"),
     CheckStep.SOCKET: ("WebSocket is open", "WebSocket did not open"),
     CheckStep.STATUS: ("Status received", "No status received"),
     CheckStep.SSH_LOGIN: ("Signed in over SSH", "Not signed in over SSH"),
@@ -218,7 +218,13 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     if summary.field in {"username", "password"} and not (config.credentials.has_login or config.credentials.token):
         if failure.cause is Cause.BAD_CREDENTIALS:
             advice = "Enter the username and the password of an etcd user."
-            return replace(summary, title="Login required", detail="etcd has users.", advice=advice, field="username")
+            return replace(
+                summary,
+                title="Login required",
+                detail="etcd has authentication enabled.",
+                advice=advice,
+                field="username",
+            )
     elif summary.field == "password" and not config.credentials.has_login:
         return replace(summary, field="token")
     if failure.cause is not Cause.TLS:

@@ -73,7 +73,7 @@ GATEWAY: Final = ConnectChoice(
     "Address and login",
     "Addresses",
     "https://gateway.example.com:8443",
-    "One per line. A Go gateway reports only its own node.",
+    "One per line: each node's gateway, or a recorder.",
     (*_LOGIN, "name"),
     "Token, certificates, label",
     ("token", "life", *FILES, *_VERIFICATION),

@@ -20,7 +20,7 @@ class CompareDialog(ModalDialog):
         self._monitor = monitor
         self._tasks = tasks
         self.text = make_label(
-            "One member after the other reads its whole database, to compute a hash of all data at one revision. "
+            "Each member in turn reads its whole database to compute a hash of all data at one revision. "
             "This can take minutes, and slows the members down meanwhile. It is repeated to confirm a "
             "difference, or if the history is compacted meanwhile. Nothing is changed."
         )

@@ -194,7 +194,7 @@ class ConnectForm(QWidget):
         rows["address"].hint = choice.hint
         self.address.setAccessibleName(choice.label)
         self.address.setPlaceholderText(choice.example)
-        self.username.setPlaceholderText("" if choice is GATEWAY else "Only if etcd has users")
+        self.username.setPlaceholderText("" if choice is GATEWAY else "Only if etcd requires a login")
         rows["certificates"].hint = _CERTIFICATES[self.certificates.currentText()]
         rows["skips_verify"].hint = NOT_VERIFIED if self.skips_verify.isChecked() else ""
         for row in rows.values():
@@ -344,14 +344,14 @@ class ConnectForm(QWidget):
         for field, text in (
             (self.password, unchanged),
             (self.token, unchanged or "Used instead of a password"),
-            (self.name, "" if self._only_saves else "Leave blank not to save this cluster"),
+            (self.name, "" if self._only_saves else "Enter a name to save this cluster"),
             (self.ca_file, "System certificates"),
             (self.server_name, "If it differs from the address"),
-            (self.metrics_port, "If it is not a usual one"),
+            (self.metrics_port, "Only for a non-standard port"),
             (self.label, "For example EU-PROD"),
         ):
             field.setPlaceholderText(text)
-        show_tip(self.plain_text, "This holds for all members of the cluster, also those that you do not enter.")
+        show_tip(self.plain_text, "This applies to all members of the cluster, including those that you do not list.")
         self.certificates.addItems(list(_CERTIFICATES))
         self.certificates.setProperty("kind", "field")
         self.metrics_port.setValidator(QRegularExpressionValidator(_PORT, self.metrics_port))

@@ -17,7 +17,7 @@ from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, s
 _HINT: Final = "Add the logs of all members, or drop them here. They can be rotated, compressed or in an archive."
 _PURPOSE: Final = (
     "Elections, stopped members, slow disks and a full database, but not whether writes worked. "
-    "They are read on this machine, and no value of a key is kept."
+    "They are read on this machine, and the values of keys are never stored."
 )
 _COMMANDS: Final = (
     ("kubeadm and RKE2", "sudo sh -c 'tar cz \\\n  /var/log/pods/kube-system_etcd-*' > cp1.tgz"),

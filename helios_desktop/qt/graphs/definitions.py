@@ -175,7 +175,7 @@ def standard_graphs() -> list[GraphDefinition]:
             "Other RPCs p99",
             LATENCIES,
             _other_rpc_lines,
-            lambda _state, _now_ns: "No votes or snapshots were sent in this time.",
+            lambda _state, _now_ns: "No votes or snapshots were sent in this period.",
             "99th percentile of the RPCs for votes and snapshots, whenever one was sent.",
             topic=Topic.LATENCY,
             valid_s=math.inf,
@@ -248,7 +248,7 @@ def _metric(key: str, kind: SeriesKind, name: str) -> GraphDefinition:
     lines = partial(_by_observer, kind, name)
     if kind == "gauge":
         return GraphDefinition(key, name, COUNTS, lines, metric_absence, topic=Topic.CUSTOM_METRICS)
-    explanation = "Shown as its increase per second. Of a histogram, gateways send only the number of observations."
+    explanation = "Shown as its increase per second. For a histogram, gateways send only the number of observations."
     caption = "Increase of the count per second"
     return GraphDefinition(key, name, RATES, lines, metric_absence, explanation, caption, topic=Topic.CUSTOM_METRICS)
 

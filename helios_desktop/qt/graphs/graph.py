@@ -203,7 +203,7 @@ class GraphRow:
         data = self.data
         if data.node is not None:
             return f"No data about {data.node}"
-        return "No data in this time" if data.studied else self.definition.absence(data.state, data.now_ns)
+        return "No data in this period" if data.studied else self.definition.absence(data.state, data.now_ns)
 
     def _latest(self) -> GraphReading:
         data, text = self.data, self.definition.quantity.text

@@ -78,7 +78,7 @@ def outage_bands(state: ClusterState, since_ns: int, until_ns: int) -> Iterator[
             first_ns = min(outage.began_ns[1], end_ns)
             what = outage.label + ("" if outage.is_proved else " seen")
             last_ns = min(max(outage.lasted_ns, first_ns), end_ns)
-            yield OutageBand(outage.began_ns[0], first_ns, last_ns, end_ns, f"{what} for {outage.text}")
+            yield OutageBand(outage.began_ns[0], first_ns, last_ns, end_ns, f"{what}{outage.for_text}")
 
 
 def incidents_of(events: Iterable[tuple[int, Event]]) -> tuple[IncidentMark, ...]:

@@ -130,7 +130,7 @@ class IncidentDetails(DetailsPage):
 
     def _blind_spot(self) -> str:
         text = self._view.names.shorten(self._view.health.blind_spot)
-        return section("What cannot be seen", paragraph("", text) if text else "")
+        return section("Blind spots", paragraph("", text) if text else "")
 
     def _others(self, story: IncidentStory | None) -> str:
         view = self._view

@@ -303,14 +303,14 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
     elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:
         # It does not number its messages, so only missing statuses are noticed.
         missed = gateway.counters.missed_statuses
-        yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None noticed")
+        yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None detected")
 
 
 def _own_report(gateway: ObserverState) -> tuple[str, str]:
     """Return what a node reports about itself."""
     report = gateway.report
     if report.stopped is not None:
-        return f"Its {gateway.server} reports that it is stopped.", ""
+        return "Its gateway reports that it is stopped.", ""
     if report.role is None:
         return "No status yet.", ""
     role = role_word(report.role.value)
@@ -319,7 +319,7 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
         return strong, ""
     if leader := report.status.value.leader:
         return strong, f"It follows {leader}."
-    return strong, "It knows no leader." if report.status.value.has_leader is False else ""
+    return strong, "It does not know of a leader." if report.status.value.has_leader is False else ""
 
 
 def _uptime(node: NodeState) -> str:

@@ -160,7 +160,7 @@ def incident_entries(
             nodes=frozenset(node for node in (*incident.nodes, incident.new_leader) if node),
             is_lasting=is_lasting,
             is_at_least=row.incident.over_ns is None and not is_lasting,
-            has_duration=is_lasting or has_duration(incident),
+            has_duration=(is_lasting and not incident.is_countdown) or has_duration(incident),
             span_ns=None if is_condition else (incident.since_ns - _SLACK_NS, end_ns),
         )
 
@@ -172,7 +172,8 @@ def _took_over(sentence: str, incident: Incident) -> tuple[str, str] | None:
         return None
     is_short = 0 < outage.shortest_ns <= (outage.longest_ns or 0) <= _LONGEST_ELECTION_NS
     is_election = outage.is_leaderless and outage.is_proved and is_short
-    return (sentence.removesuffix("."), f"after {outage.text}.") if is_election else None
+    when = f"after {outage.text}.".replace("after up to", "within")
+    return (sentence.removesuffix("."), when) if is_election else None
 
 
 def has_duration(incident: Incident) -> bool:

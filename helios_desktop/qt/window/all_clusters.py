@@ -233,7 +233,8 @@ class IncidentButton(RowButton):
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
         draw_text(painter, QPointF(168, middle), opened.shown_config.name, theme.text_secondary, width=88)
         lasted = until_ns - incident.since_ns
-        duration = "" if lasted < NS or (is_over and not has_duration(incident)) else age_text(lasted)
+        is_timed = has_duration(incident) or not (is_over or incident.is_countdown)
+        duration = "" if lasted < NS or not is_timed else age_text(lasted)
         right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
         draw_text(painter, QPointF(264, middle), self.text(), theme.text, weight=MEDIUM, width=right - 280)
         draw_focus(painter, self, theme)

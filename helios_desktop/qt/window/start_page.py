@@ -90,8 +90,8 @@ class StartPage(QWidget):
         self.connect_ = StartChoice(
             view,
             ("arrow", "Connect to a cluster", "Connect…"),
-            "You need the address of a Helios gateway or of an etcd member, and a login.",
-            "With the address of a server.",
+            "You need the address of an etcd member, a Helios gateway or a recorder, and a login.",
+            "Enter a server's address.",
         )
         self.recording = StartChoice(
             view,

@@ -36,7 +36,7 @@ _CONTENTS: Final = {
     Topic.CUSTOM_METRICS: "Counters and gauges of the application",
 }
 _SYNONYMS: Final = "subscriptions subscribe unsubscribe topics toggles"
-_RELAYED: Final = "This gateway passes on all that it observes, so nothing can be turned off here."
+_RELAYED: Final = "A recorder forwards everything it sees, so nothing can be turned off here."
 _WIDTH_PX: Final = 408
 _WORDS_FROM_PX: Final = 1_000
 """In a narrower window, the button is only a symbol."""

@@ -8,7 +8,7 @@ def leadership_text(lead: LeadershipInterval) -> str:
     """Return the leader and its term, or how long there was no leader."""
     if lead.leader is None:
         if lead.outage is not None:
-            return f"No leader for {lead.outage.text}"
+            return f"No leader{lead.outage.for_text}"
         return "No leader" if lead.is_known else "Leader unknown"
     term = UNKNOWN if lead.term is None else count_text(lead.term)
     return f"Leader {lead.leader} · term {term}"

@@ -10,7 +10,7 @@ const PATHS = {
 const LOST = ["unreachable", "partitioned"];
 const REFRESH = "helios-refresh-token";
 const TIME = { day: "numeric", month: "short", hour: "2-digit", minute: "2-digit", second: "2-digit", hour12: false };
-const FORBIDDEN = "This account is not allowed to watch the clusters of this gateway.";
+const FORBIDDEN = "This account is not allowed to watch this server's clusters.";
 // The gateway sends an overview every second. This also limits an attempt to connect, and each request.
 const TIMEOUT_MS = 10_000;
 
@@ -83,7 +83,7 @@ $("login").addEventListener("submit", async (event) => {
     password.value = "";
     await start();
   } catch (error) {
-    askForLogin(error.status ? error.message : "The gateway does not respond. Try again.");
+    askForLogin(error.status ? error.message : "The server is not responding. Try again.");
   }
 });
 
@@ -190,8 +190,8 @@ function onLost() {
     health: "unknown",
     writes: "unknown",
     headline: "Unknown",
-    detail: `No data from the gateway since ${new Date(dataAt).toLocaleString([], TIME)}. `
-      + "Check that it is running, and the network path to it.",
+    detail: `No data from the server since ${new Date(dataAt).toLocaleString([], TIME)}. `
+      + "Check that it is running and reachable.",
     age: "",
     members: (overview?.members ?? []).map(({ id }) => ({ id, role: "unknown", term: null })),
     incidents: overview?.incidents ?? [],
@@ -305,5 +305,5 @@ try {
   if (await renew()) await start();
   else askForLogin();
 } catch {
-  askForLogin("The gateway does not respond. Reload the page.");
+  askForLogin("The server is not responding. Reload the page.");
 }

@@ -67,7 +67,7 @@ _password_option = click.option(
 
 @click.group(cls=Group, no_args_is_help=False)
 def user() -> None:
-    """Manage the accounts that can log in to the gateway."""
+    """Manage the accounts that can log in to helios-gateway."""
 
 
 @user.command("list", cls=_Command)
@@ -97,7 +97,7 @@ def add(name: str, role: str, password_file: Path | None, accounts: Path) -> Non
     if is_first and accounts == default_path():
         print("This is the first account, so the demo accounts are now disabled")
     elif is_first:
-        print("If the gateway uses another file, set `file` under [accounts] in its configuration")
+        print("If helios-gateway uses another file, set `file` under [accounts] in its configuration")
 
 
 @user.command(cls=_Command)
@@ -158,7 +158,7 @@ def allow(name: str, address: str, accounts: Path) -> None:
         if database.find(name) is None:
             raise click.ClickException(f"{accounts} has no account {name}: see `helios-gateway user list`")
         database.save_login(name, address)
-    print(f"Wrong passwords from other addresses no longer keep {name} out at {address}")
+    print(f"Wrong passwords from other addresses no longer lock {name} out at {address}")
 
 
 @contextmanager

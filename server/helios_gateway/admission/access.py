@@ -142,7 +142,7 @@ class AccessPolicy:
             return None
         self._rejections.count_rejection("proxy", self.address(request), "a request came through a proxy")
         return http_protocol.text(
-            403, "Proxy not allowed: set behind_proxy = true in [server] of the gateway's configuration"
+            403, "Proxy not allowed: set behind_proxy = true under [server] in the configuration of helios-gateway"
         )
 
     def has_allowed_host(self, request: web.Request) -> bool:
@@ -169,8 +169,8 @@ class AccessPolicy:
             )
             return http_protocol.text(
                 403,
-                "Origin not allowed: to allow this page, add it to allowed_origins in [server] of the "
-                "gateway's configuration, or start the gateway with --allow-origin",
+                "Origin not allowed: to allow this page, add it to allowed_origins under [server] in the "
+                "configuration of helios-gateway, or start it with --allow-origin",
             )
         return None
 

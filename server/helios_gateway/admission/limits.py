@@ -106,13 +106,13 @@ class Limits(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     login_free: Annotated[
         PositiveInt,
         setting_info(
-            "Wrong passwords from one address without a wait",
+            "Wrong passwords from one address before it has to wait",
             "For one user, all new addresses together have 20 times as many; half of these only for a first attempt.",
         ),
     ] = 5
     login_wait_s: Annotated[PositiveFloat, setting_info("The wait after the next wrong password")] = 1.0
-    login_longest_wait_s: Annotated[PositiveFloat, setting_info("The maximum up to which that wait doubles")] = 300.0
-    logins_waiting: Annotated[PositiveInt, setting_info("Logins that wait for their check; others get 503")] = 1_000
+    login_longest_wait_s: Annotated[PositiveFloat, setting_info("That wait doubles up to this maximum")] = 300.0
+    logins_waiting: Annotated[PositiveInt, setting_info("Logins waiting to be checked; others get 503")] = 1_000
     keys: Annotated[PositiveInt, setting_info("Most recent addresses and users that each limit remembers")] = 10_000
 
 

@@ -37,7 +37,7 @@ def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) 
     if loaded.config.cluster.sources and not has_accounts:
         raise loaded.error(
             ("cluster", "sources"),
-            f"a real cluster is only served to accounts of your own: add one with {add_account}",
+            f"a recorder does not accept the demo accounts: add one with {add_account}",
         )
     is_local = is_loopback(server.host)
     if is_local and not server.behind_proxy:
@@ -61,7 +61,7 @@ def check_exposure(loaded: LoadedConfig, accounts: Path, *, has_accounts: bool) 
     if server.host in ANY_ADDRESS and not server.allowed_hosts:
         raise loaded.error(
             path,
-            f"no client could connect {where}: add the gateway's host names to allowed_hosts under [server]",
+            f"no client could connect {where}: add the server's host names to allowed_hosts under [server]",
         )
 
 

@@ -127,5 +127,5 @@ def example_config() -> str:
         Config,
         f"Configuration of helios-gateway. Environment variables such as {variable_name(('server', 'host'))} override "
         "this file, and command line options override both. Check changes with `helios-gateway --config FILE "
-        "--check-config`. A running gateway reloads the file on SIGHUP.",
+        "--check-config`. A running server reloads the file on SIGHUP.",
     )

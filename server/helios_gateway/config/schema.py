@@ -44,13 +44,13 @@ class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=Tr
         tuple[str, ...], setting_info("Origins whose pages can send requests, besides loopback", is_reloadable=True)
     ] = ()
     allowed_hosts: Annotated[
-        tuple[str, ...], setting_info("Host names of the gateway, besides localhost", is_reloadable=True)
+        tuple[str, ...], setting_info("Host names of this server, besides localhost", is_reloadable=True)
     ] = ()
     drain_s: Annotated[
         float,
         Meta(gt=0, le=3600),
         setting_info(
-            "How long clients can take to disconnect when the gateway stops", unit="seconds", is_reloadable=True
+            "How long clients can take to disconnect when the server stops", unit="seconds", is_reloadable=True
         ),
     ] = 5.0
 
@@ -68,7 +68,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         str,
         setting_info(
             "Address of NATS JetStream",
-            "Such as nats://10.0.0.1:4222. Gateways share their observations of real clusters there.",
+            "Such as nats://10.0.0.1:4222. Recorders share their observations there.",
         ),
     ] = ""
     status_period_s: Annotated[
@@ -83,7 +83,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
     nodes: Annotated[int, Meta(ge=1, le=MAX_NODES), setting_info("Number of nodes of the simulated cluster")] = 3
     seed: Annotated[
         int | None,
-        setting_info("Random seed, for a reproducible cluster", "By default another one at each start.", example="1"),
+        setting_info("Random seed, for a reproducible cluster", "By default, a new one at each start.", example="1"),
     ] = None
     speed: Annotated[float, Meta(ge=1, le=50), setting_info("Simulated seconds per second")] = 1.0
     random_faults: Annotated[bool, setting_info("Inject random faults into the simulated cluster")] = False

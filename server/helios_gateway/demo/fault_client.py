@@ -35,12 +35,12 @@ class DemoClient:
                     await self._log_in(http)
                     status, text = await self._post(http, fault)
         except (aiohttp.ClientError, TimeoutError) as error:
-            return f"Demo gateway unreachable: {str(error) or type(error).__name__}"
+            return f"Demo server unreachable: {str(error) or type(error).__name__}"
         if status == 200:
             return None
         rejection = decode_as(FaultErrorResponse, text)
         reason = text if isinstance(rejection, Malformed) else rejection.error.removeprefix(f"{rejection.field}: ")
-        return f"The demo gateway rejected the fault: {reason}"
+        return f"The demo server rejected the fault: {reason}"
 
     async def _log_in(self, http: aiohttp.ClientSession) -> None:
         body = encode(LoginRequest(self.username, self.password))

@@ -32,7 +32,7 @@ from helios_gateway.websocket.frames import (
 )
 
 CLOSE_CODES: Final[Mapping[int, str]] = {
-    GOING_AWAY: "the gateway, or the node of this port, is stopping: reconnect later",
+    GOING_AWAY: "the server, or the node of this port, is stopping: reconnect later",
     PROTOCOL_ERROR: "the client violated RFC 6455: fix the client",
     INVALID_DATA: "a text message was not valid UTF-8: fix the client",
     TOO_BIG: "a message was too large: send smaller ones",
@@ -98,9 +98,9 @@ _REQUESTS: Final[Mapping[str, Schema]] = {
 
 _DESCRIPTION: Final = """\
 Each message is a JSON object in a text frame. The first one is the node's status; with `since`, the missed messages
-come before it. By default, a client gets all topics. `seq` numbers the messages of one run of the gateway, which `boot`
+come before it. By default, a client gets all topics. `seq` numbers the messages of one run of the server, which `boot`
 identifies. `prev` is the `seq` of the previous message to this client, 0 for the first: if it is a different one,
-messages were dropped. `simulated` is true if the cluster is a simulation. `inferred` is true if the gateway inferred
+messages were dropped. `simulated` is true if the cluster is a simulation. `inferred` is true if a recorder inferred
 the message from what the nodes of a real cluster report; fields that are unknown are left out. In front of a real
 cluster, a client without `node` follows the leader, and gets the status of another node while there is none. Clients
 must answer native pings (RFC 6455), as every WebSocket library does."""
@@ -113,7 +113,7 @@ def asyncapi_document(version: str) -> dict[str, Any]:
     return {
         "asyncapi": "3.0.0",
         "info": {
-            "title": "Helios gateway: WebSocket",
+            "title": "helios-gateway: WebSocket",
             "version": version,
             "description": "Live updates of a Helios cluster. For HTTP requests, see /openapi.json.",
         },
@@ -153,7 +153,7 @@ def _channel(kinds: list[str]) -> dict[str, Any]:
     return {
         "address": SOCKET_PATH,
         "title": "One node's view of the cluster",
-        "description": f"{_DESCRIPTION}\n\nClose codes of the gateway:\n\n{codes}",
+        "description": f"{_DESCRIPTION}\n\nClose codes:\n\n{codes}",
         "messages": {kind: {"$ref": f"#/components/messages/{kind}"} for kind in kinds},
         "bindings": {
             "ws": {

@@ -69,7 +69,7 @@ class GatewayHealth:
 
     def _why_not_serving(self) -> str:
         if self.is_draining:
-            return "The gateway is stopping"
+            return "The server is stopping"
         if not self.is_alive():
             return "The cluster is stalled"
         for cluster in self._clusters.values():

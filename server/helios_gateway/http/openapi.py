@@ -298,7 +298,7 @@ OPERATIONS: Final = (
             **_RATE_LIMITED,
             400: "The request is not a WebSocket handshake, or `since` is not BOOT:SEQ",
             404: _GET_ERRORS[404],
-            503: "All sockets are in use, or the gateway is stopping",
+            503: "All sockets are in use, or the server is stopping",
         },
         status=101,
     ),
@@ -313,7 +313,7 @@ OPERATIONS: Final = (
         query={"since": "Start, in nanoseconds since the epoch.", "until": "End, at most an hour later."},
         errors={
             **_TOKEN_ERRORS,
-            204: "Nothing was recorded in this time",
+            204: "Nothing was recorded in this period",
             400: "The time range is missing or invalid",
             426: "The client is a version of Helios Desktop that cannot read the recording",
             500: "The recording cannot be read",
@@ -346,7 +346,7 @@ OPERATIONS: Final = (
         snapshots="Maximum number of snapshots: 10 by default, 100 at most.",
     ),
     _get("/admin/cluster/metrics", "The custom metrics", MetricsTable, Metric, name="Return only this metric."),
-    _get("/admin/metrics", "The constant response of the Go gateway; for metrics use /metrics", ConstantResponse),
+    _get("/admin/metrics", "The constant response of a Helios gateway; for metrics use /metrics", ConstantResponse),
     Operation(
         (FAULTS_PATH,),
         "post",
@@ -362,7 +362,9 @@ OPERATIONS: Final = (
         "get",
         "Readiness probe",
         security=(),
-        errors={503: "The gateway is stopping, or does not observe, record or deliver; one line per problem"},
+        errors={
+            503: "The server is stopping, or monitoring, recording or alert delivery has failed; one line per problem"
+        },
     ),
     Operation(
         (METRICS_PATH,),
@@ -380,7 +382,7 @@ def openapi_document(version: str) -> dict[str, Any]:
     """Return the document with all paths. Its server is the one that it was loaded from."""
     return {
         "openapi": "3.1.0",
-        "info": {"title": "Helios gateway", "version": version, "description": _DESCRIPTION},
+        "info": {"title": "helios-gateway", "version": version, "description": _DESCRIPTION},
         "servers": [{"url": "/"}],
         "paths": {
             path: {operation.method: _operation_object(path, operation)}

@@ -54,7 +54,7 @@ class RecordingQueue:
             except TimeoutError:
                 raise QueueFullError("Other parts of a recording are being created") from None
             held.callback(asyncio.get_running_loop().call_later(TURN_S, held.close).cancel)
-            with self._counted(cluster, _MAX_PER_CLUSTER, "The recording of this cluster is slow to read"):
+            with self._counted(cluster, _MAX_PER_CLUSTER, "Reading this cluster's recording is taking too long"):
                 yield
 
     @contextmanager

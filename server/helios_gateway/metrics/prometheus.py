@@ -60,7 +60,7 @@ class _GatewayCollector(Collector):
             "abused", "Violations of limits on open sockets, by reason", "reason", metrics.abused, AbuseReason
         )
         yield _counter_by_label(
-            "sockets_closed", "Sockets that the gateway closed, by close code", "code", metrics.closed
+            "sockets_closed", "Sockets that the server closed, by close code", "code", metrics.closed
         )
         yield _counter_by_label(
             "resumed", "Sockets that asked for missed messages, by outcome", "outcome", metrics.resumed, ResumeOutcome

@@ -10,19 +10,19 @@ from prometheus_client.core import GaugeMetricFamily, Metric
 from helios_gateway.readiness import Check, ClusterReadiness
 
 DESCRIPTIONS: Final = {
-    "helios_gateway_observing": "1 if the gateway knows the state of the cluster",
-    "helios_gateway_recording": "1 if the gateway records the cluster",
-    "helios_gateway_delivering": "1 unless notifications fail, or the settings have a mistake",
-    "helios_gateway_sharing": "1 if the gateway shares its observations through NATS",
+    "helios_gateway_observing": "1 if the recorder knows the state of the cluster",
+    "helios_gateway_recording": "1 if the cluster is being recorded",
+    "helios_gateway_delivering": "1 unless notifications fail, or the settings have an error",
+    "helios_gateway_sharing": "1 if the recorder shares its observations through NATS",
     "helios_gateway_due_notifications": "Notifications that a channel has not accepted yet",
-    "helios_cluster_health": "1 for the present health of the cluster",
-    "helios_cluster_writes": "1 for the present state of writes",
+    "helios_cluster_health": "1 for the current health of the cluster",
+    "helios_cluster_writes": "1 for the current state of writes",
     "helios_cluster_has_leader": "1 if the cluster has a leader",
     "helios_cluster_term": "The term of the leader",
     "helios_cluster_failure_tolerance": "How many more members can fail before writes stop",
     "helios_cluster_open_incidents": "Open incidents, by cause and severity",
-    "helios_member_role": "1 for the present role of the member",
-    "helios_member_reachability": "1 for the present reachability of the member, according to its peers",
+    "helios_member_role": "1 for the current role of the member",
+    "helios_member_reachability": "1 for the current reachability of the member, according to its peers",
 }
 _Sample = tuple[str, dict[str, str], int | None]
 """Name, labels besides `cluster`, and value; None is unknown."""
@@ -59,7 +59,7 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
 
 
 def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:
-    """Yield one series per state, with 1 for the present one; none if that is unknown."""
+    """Yield one series per state, with 1 for the current one; none if that is unknown."""
     for state in type(present):
         if "unknown" not in (state, present):
             yield name, {**labels, "state": state.value}, state is present

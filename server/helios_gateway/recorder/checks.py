@@ -12,7 +12,7 @@ from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 
-STARTING: Final = "The gateway is starting."
+STARTING: Final = "The recorder is starting."
 MAX_UNWRITTEN_NS: Final = 60 * NS
 """A disk that hangs reports no error, so only the age of the last write shows it."""
 
@@ -31,7 +31,7 @@ def why_not_observing(state: ClusterState, now_ns: int) -> str:
 def why_not_recording(status: RecordingStatus | None, now_ns: int) -> str:
     """`status` is that of a running monitor, and `now_ns` the time of its last observation."""
     if status is None:
-        return "Another process is recording this cluster. Stop it, or run the gateway as another user."
+        return "Another process is recording this cluster. Stop it, or run this recorder as another user."
     if status.problem:
         return as_sentence(status.problem)
     written_ns = max(status.until_ns or 0, status.started_ns or 0)
@@ -45,4 +45,4 @@ def why_not_delivering(failures: Sequence[str], mistakes: Sequence[Mistake]) -> 
     if not mistakes:
         return " ".join(failures)
     where = f" in line {mistakes[0].line}" if mistakes[0].line else ""
-    return " ".join([*failures, f"settings.toml has a mistake{where}, so alerts may be off. The log has the details."])
+    return " ".join([*failures, f"settings.toml has an error{where}, so alerts may be off. The log has the details."])

@@ -114,7 +114,7 @@ async def open_clusters(
         except ResolveError as error:
             raise SourceError(str(error)) from None
         if config.name in configs:
-            raise SourceError(f"two clusters are called {config.name}: save one of them under another name")
+            raise SourceError(f"two clusters are named {config.name}: save one of them under another name")
         configs[config.name] = config
     polled = sum(SOURCES[config.address.source].reader.capabilities.is_own_process for config in configs.values())
     slowdown = settings.status_period_s or (2 if polled > MANY_CLUSTERS else 1)

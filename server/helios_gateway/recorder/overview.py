@@ -132,12 +132,13 @@ def _latest_first(rows: Iterable[IncidentRow]) -> list[IncidentRow]:
 
 def _describe_incident(row: IncidentRow, *, is_open: bool) -> dict[str, Any]:
     incident = row.incident
+    lasted = age_text(row.duration_ns) if is_open or incident.over_ns else "end unknown"
     return {
         "subject": incident.subject,
         "since": timestamp_or_none(incident.since_ns),
         "until": timestamp_or_none(incident.until_ns),
         "is_open": is_open,
-        "lasted": age_text(row.duration_ns) if is_open or incident.over_ns else "end unknown",
+        "lasted": "" if is_open and incident.is_countdown else lasted,
         "severity": row.severity.name.lower(),
         "text": incident.sentence if is_open or incident.over_ns else _in_the_past(row),
     }

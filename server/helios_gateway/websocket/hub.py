@@ -212,7 +212,7 @@ class Hub:
         async with asyncio.TaskGroup() as group:
             for period_s, action in actions:
                 # An error in one cluster must not stop the gateway, which serves other clusters too.
-                group.create_task(keep_running(partial(_repeat, period_s, action), "a periodic task of the gateway"))
+                group.create_task(keep_running(partial(_repeat, period_s, action), "a periodic task of the server"))
 
     def start_drain(self, within_s: float) -> None:
         """Send a close frame to every client.
@@ -221,13 +221,13 @@ class Hub:
         """
         for channel in self._channels.values():
             for client in channel:
-                self.end(client, GOING_AWAY, "the gateway is stopping", within_s)
+                self.end(client, GOING_AWAY, "the server is stopping", within_s)
 
     def close(self) -> None:
         """Close all sockets, and disconnect clients that do not respond shortly after."""
         for channel in self._channels.values():
             for client in channel:
-                self.end(client, GOING_AWAY, "the gateway is stopping", grace_s=0.2)
+                self.end(client, GOING_AWAY, "the server is stopping", grace_s=0.2)
                 client.close()
 
     def _publish_unless_shared(self, publish: Callable[[], None]) -> None:
@@ -254,7 +254,7 @@ class Hub:
     def _resume(self, channel: Channel, client: Client, since: ResumePoint) -> str:
         """Send the missed messages. Return why that is not possible, or "" on success."""
         if since.boot != self._envelopes.boot:
-            outcome, error = "other_boot", "the gateway has restarted"
+            outcome, error = "other_boot", "the server has restarted"
         elif not self._envelopes.has_reached(since.seq):
             outcome, error = "gone", "this message does not exist yet"
         elif not channel.resume(client, since.seq):

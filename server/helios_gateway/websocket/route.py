@@ -86,7 +86,7 @@ class SocketRoute:
         if error is not None:
             return error
         if since is not None and not await self._hub.catch_up(since):
-            return http_protocol.retry_later(503, "Another gateway is ahead of this one", 1.0)
+            return http_protocol.retry_later(503, "Another recorder is ahead of this one", 1.0)
         address = self._access.address(request)
         error = self._client_limits.socket_quota.reserve(claims.username, address)
         if error is not None:

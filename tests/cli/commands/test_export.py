@@ -167,5 +167,5 @@ async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path
         code = await run(source, path, err, file_format=None, for_s=for_s)
         assert code == ExitCode.SUCCESS
         assert "</html>" in path.read_text()
-        assert f"saved the report in {path}" in err.getvalue()
+        assert f"saved the report to {path}" in err.getvalue()
         path.unlink()

@@ -50,7 +50,7 @@ def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
     for node in THREE:
         scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.wait(20)
-    assert found(scene)["incident"].text == "node3 is stopped. Whether writes work is unknown."
+    assert found(scene)["incident"].text == "node3 is stopped. It is unknown whether writes work."
 
 
 def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:

@@ -122,7 +122,7 @@ def test_cause_that_follows_a_partition_has_its_own_time() -> None:
 
 def test_writes_did_not_continue_if_another_incident_stopped_or_slowed_them() -> None:
     _truth, (links, _killed), state = lab_incidents("followers-cut")
-    assert incident_story(links, state, UTC).impact.what == "Stopped at times."
+    assert incident_story(links, state, UTC).impact.what == "Stopped intermittently."
     _truth, incidents, state = lab_incidents("killed-follower-and-slow-disk")
     assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for about 3") for one in incidents)
 
@@ -163,7 +163,7 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
         ("quota-exceeded", "A full database blocked writes", "Refused for 39.9"),
         ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
         ("data-diverges", "Data differed on n1", ""),
-        ("single-killed", "n1 was stopped", "Stopped while no member ran."),
+        ("single-killed", "n1 was stopped", "Stopped while no member was running."),
         ("certificates-expire", "n1, n2 and n3 needed a new certificate", "Unknown for about 4"),
     ],
 )

@@ -56,7 +56,7 @@ def test_everything_is_unknown_after_the_reports_expire() -> None:
     scene.wait(2 * STATUS_PERIOD_S)
     health = viewed(scene).health
     assert (health.level, health.leader, health.tolerance) == (Health.UNKNOWN, None, None)
-    assert health.detail == "No gateway is reporting. Whether writes work is unknown."
+    assert health.detail == "No server is reporting. It is unknown whether writes work."
 
 
 def test_state_without_ticks_is_not_the_present() -> None:
@@ -106,7 +106,7 @@ def test_outage_at_the_start_says_what_each_address_does() -> None:
     cluster.run(1)
     first, _between, second = cluster.state.health.detail.partition(" a:1 and b:1: ")
     assert first.startswith(
-        "c:1: The member runs and serves its metrics, but no status: it probably waits for a quorum"
+        "c:1: The member is running and serves metrics, but no status: it is probably waiting for a quorum"
     )
     assert second.startswith("Connection refused")
 

@@ -118,7 +118,7 @@ def test_each_setting_of_a_new_file_can_be_uncommented() -> None:
         ("[recording]\nkeep_days = 0", 2, "“keep_days” must be a whole number from 1 to 3650."),
         ('[recording]\nkeep_days = "9"', 2, "“keep_days” must be a whole number from 1 to 3650."),
         ("window = 3", 1, "“window” must be a table, like [window]."),
-        ("[window]\ntheme = dark", 2, "Invalid value: a text needs quotes"),
+        ("[window]\ntheme = dark", 2, "Invalid value: a string needs quotes"),
     ],
 )
 def test_a_mistake_is_reported_with_its_line_and_affects_only_that_line(text: str, line: int, sentence: str) -> None:

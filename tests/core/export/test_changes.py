@@ -82,7 +82,7 @@ def test_leader_row_has_leader_changes_in_between() -> None:
         scene.beat(leader, term)
     row = rows_of(before, viewed(scene))["Leader", ""]
     assert (row.before, row.after) == ("node1", "node1")
-    assert row.how == f"2 changes, no leader for {scene.state.outages[0].text} (the longest of 2)"
+    assert row.how == f"2 changes, no leader for {scene.state.outages[0].text} (longest of 2 interruptions)"
 
 
 def test_each_field_has_a_name() -> None:

@@ -62,11 +62,11 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. It seems to be over."
     why = "The process of the leader probably ended, and the other members elected a new leader."
     assert page.one("p", class_="why").text == why
-    assert section(page, "Impact on writes").one("b").text == "Perhaps paused for up to 5.7 s."
+    assert section(page, "Impact on writes").one("b").text == "Possibly paused for up to 5.7 s."
     assert section(page, "Timeline").all("li")[0].text == "1 08:00:01 node-1 stopped responding around this time"
     assert "Start" not in section(page, "What to do").text
     assert "-S '2027-01-15 07:59 UTC' -U '2027-01-15 08:01 UTC'" in section(page, "What to do").all("code")[0].text
-    assert page.one("footer").text.startswith("Source: 3 gateways, 20 messages, 1 gap")
+    assert page.one("footer").text.startswith("Source: 3 servers, 20 messages, 1 gap")
 
 
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
@@ -211,7 +211,7 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     play_seconds(second, 30, "node2", 4)
     page = report(record(tmp_path / "runs.helios", scene.observations, second.observations))
     text = sentences(page)
-    assert any("No gateway reported a status for 30 min" in line for line in text), text
+    assert any("No server reported a status for 30 min" in line for line in text), text
     assert text[-1] == "08:32:00.0 Nothing was recorded for 5 min. Helios Desktop was not running."
     assert len(section(page, "Data quality").all("table")[0].all("tr")) == 5
     assert any(bar.startswith("leader, term 4, 08:37:00") for bar in lanes(page))

@@ -1,10 +1,15 @@
 """What the report of a period without incidents says was checked."""
 
+import json
 from datetime import UTC, datetime
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.rules import GRAPHS
+from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.given_files import as_recording
+from helios_desktop.core.sources.etcd.metrics import FIELDS
 from tests.core.cluster.scene import NS, START_S, Scene, three_live
 from tests.core.export.reported import Element, record, report, section
 from tests.core.sources.etcd.logs.real_logs import real_lines
@@ -27,7 +32,7 @@ def test_calm_etcd_has_the_worst_value_of_each_measurement_beside_its_limit(tmp_
     found = findings(page)
     assert found["Period"].endswith(", without gaps.")
     assert found["Members"] == "n1, n2 and n3 took part throughout."
-    assert found["Leader"].endswith(", without an election.")
+    assert found["Leader"].endswith(", and there was no election.")
     assert found["Writes"] == "Writes were applied, and no outage was seen."
     rows = {row.all("th")[0].text: row.all("td") for row in page.one("table", class_="measured").all("tr")}
     assert rows["WAL fsync p99"][1].text == "128 ms"
@@ -58,5 +63,18 @@ def test_logs_without_incidents_say_what_they_cannot_show(tmp_path: Path) -> Non
     page = report(path, until_ns=int(datetime(2026, 12, 25, 18, 32, 22, tzinfo=UTC).timestamp()) * NS)
     assert page.one("h1").text == "No incidents in the logs"
     assert findings(page)["Writes"] == "Logs do not show whether writes worked."
-    assert "without an election" not in findings(page)["Leader"]
+    assert "no election" not in findings(page)["Leader"]
     assert "There is no log of cp2 and cp3." in section(page, "About the logs").text
+
+
+def test_traffic_to_clients_is_not_measured_if_the_recording_lacks_the_metric(tmp_path: Path) -> None:
+    def without_fields(one: Observation) -> Observation:
+        if '"values":' not in one.text:
+            return one
+        scrape = json.loads(one.text)
+        scrape["values"] = {name: value for name, value in scrape["values"].items() if name not in FIELDS}
+        return replace(one, text=json.dumps(scrape))
+
+    observations = [without_fields(one) for one in read_run(RECORDINGS / f"calm{SUFFIX}").product]
+    page = report(record(tmp_path / "calm.helios", observations))
+    assert GRAPHS["client_bytes"].title in section(page, "What could not be checked").text

@@ -98,7 +98,7 @@ async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> Non
     assert "/api/v1/auth/login" in results[CheckStep.LOGIN].text
     assert "token lifetime unknown, assuming 15\xa0min" in results[CheckStep.CREDENTIALS].text
     assert "node-1: Leader in term 1" in results[CheckStep.STATUS].text
-    assert "Go gateway API" in results[CheckStep.DIALECT].text
+    assert "Helios gateway;" in results[CheckStep.DIALECT].text
     assert "status 1, status_update" in results[CheckStep.KINDS].text
     assert results[CheckStep.KINDS].took_s > 0
     assert results[CheckStep.LIMIT].text == "No request was limited."
@@ -115,7 +115,7 @@ async def test_own_gateway_is_recognised() -> None:
         results = await checked(own.url, Credentials(own.username, own.password))
     assert outcomes(results) == ".s.........."
     assert "token (JWT) valid for" in results[CheckStep.CREDENTIALS].text
-    assert "Gateway of Helios Desktop" in results[CheckStep.DIALECT].text
+    assert "Recorder or demo server" in results[CheckStep.DIALECT].text
 
 
 async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -155,7 +155,7 @@ async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: RealGat
     assert outcomes(results) == ".s.....F.nn."
     assert results[CheckStep.STATUS].cause is Cause.HUB_NOT_RUNNING
     assert results[CheckStep.STATUS].took_s >= 1.0
-    assert "Go gateway API" in results[CheckStep.DIALECT].text, "a status over REST shows the protocol"
+    assert "Helios gateway;" in results[CheckStep.DIALECT].text, "a status over REST shows the protocol"
 
 
 @pytest.mark.parametrize("mode", [Mode.RAFT_OFF, Mode.RAFT_DISABLED])

@@ -18,7 +18,7 @@ async def serving(port: int) -> AsyncIterator[str]:
     assert process.stdout is not None
     try:
         async with asyncio.timeout(60):
-            while "gateway of node1" not in (line := (await process.stdout.readline()).decode()):
+            while "serving node1" not in (line := (await process.stdout.readline()).decode()):
                 assert line, "the gateway ended"
         yield line.split()[-1]
     finally:

@@ -51,7 +51,7 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
         member.kill()
     cluster.restart(first)
     text = await shown(
-        "serves its metrics, but no status: it probably waits for a quorum", f"--metrics-port={metrics_port}"
+        "serves metrics, but no status: it is probably waiting for a quorum", f"--metrics-port={metrics_port}"
     )
     assert "firewall" not in text
 

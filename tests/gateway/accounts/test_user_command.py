@@ -85,7 +85,7 @@ def test_first_account_is_added_after_entering_the_password_twice(
     assert (code, err) == (0, "")
     assert out == (
         f"Added ada as an admin to {database.path}\n"
-        "If the gateway uses another file, set `file` under [accounts] in its configuration\n"
+        "If helios-gateway uses another file, set `file` under [accounts] in its configuration\n"
     )
     assert terminal.asked == ["Password for ada: ", "Repeat the password: "]
     entry = database.find("ada")

@@ -757,7 +757,7 @@ async def test_proxy_headers_are_rejected_without_behind_proxy(
     """Otherwise the demo's passwords would let in every client of the proxy."""
     async with served.http.get(f"{served.url}{path}", headers={name: value}) as answer:
         assert answer.status == 403
-        assert "set behind_proxy = true in [server]" in await answer.text()
+        assert "set behind_proxy = true under [server]" in await answer.text()
     assert served.gateway.metrics.refused == {"proxy": 1}
     assert logged(caplog, "127.0.0.1: a request came through a proxy") == 1
 

@@ -132,7 +132,7 @@ def test_relative_paths_start_at_the_configuration_file(file: Path) -> None:
         ("[cluster]\nseed = 1.5\n", "FILE, line 2: “seed” must be a whole number."),
         (
             '[server]\nallowed_origins = "https://a"\n',
-            "FILE, line 2: “allowed_origins” must be a list of texts in quotes.",
+            "FILE, line 2: “allowed_origins” must be a list of quoted strings.",
         ),
         (
             '[log]\nlevel = "loud"\n',

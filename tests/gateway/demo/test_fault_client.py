@@ -9,4 +9,4 @@ async def test_rejected_fault_returns_the_reason_as_a_sentence() -> None:
         client = DemoClient(gateway.url, gateway.username, gateway.password)
         stop = {"fault": "stop", "node": "node3"}
         assert await client.fault(stop) is None
-        assert await client.fault(stop) == "The demo gateway rejected the fault: node3 is not running"
+        assert await client.fault(stop) == "The demo server rejected the fault: node3 is not running"

@@ -97,7 +97,7 @@ class Stalled:
 async def test_draining_gateway_is_not_ready_and_rejects_clients(serve: Serve) -> None:
     async with serve() as served:
         await served.gateway.drain(0.2)
-        assert await ask(served, "/readyz") == (503, "The gateway is stopping\n")
+        assert await ask(served, "/readyz") == (503, "The server is stopping\n")
         assert (await ask(served, "/healthz"))[0] == 200
         async with served.http.post(f"{served.url}/api/auth/login", json={}) as answer:
             assert answer.status == 503

@@ -201,7 +201,7 @@ async def test_silent_gateway_is_unknown_until_it_responds_again(page: Page, rou
     shown = await page.run("[connection, headline, since, detail, members].map((one) => one.textContent)")
     assert shown[:2] == ["Reconnecting…", "Unknown"]
     assert shown[2] == ""
-    assert shown[3].startswith("No data from the gateway since ")
+    assert shown[3].startswith("No data from the server since ")
     assert "Leader" not in shown[4]
     assert await page.run("[document.title, cluster.className]") == ["Unknown – orders", "unknown"]
     await page.run("AbortSignal.timeout = timeout")

@@ -125,7 +125,7 @@ async def test_cluster_that_hangs_has_few_threads_and_blocks_no_other(monkeypatc
     monkeypatch.setattr(recording_queue, "TURN_S", 0.01)
     queue = RecordingQueue()
     async with queue.turn("ada", "1", "orders"), queue.turn("ada", "1", "orders"), queue.turn("ada", "1", "billing"):
-        with pytest.raises(QueueFullError, match="slow to read"):
+        with pytest.raises(QueueFullError, match="taking too long"):
             await queue.turn("ada", "1", "orders").__aenter__()
 
 

@@ -133,7 +133,7 @@ async def test_not_ready_while_the_webhook_fails(
 async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, tmp_path: Path, line: str) -> None:
     (tmp_path / "settings.toml").write_text(f"[alerts]\n{line}\n")
     async with serving(tmp_path, orders) as gateway:
-        assert "SECRET" not in await only_problem(gateway, "Not delivering: settings.toml has a mistake in line 2")
+        assert "SECRET" not in await only_problem(gateway, "Not delivering: settings.toml has an error in line 2")
 
 
 async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_journal(

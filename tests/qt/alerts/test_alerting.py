@@ -136,7 +136,7 @@ def test_gateways_that_are_lost_together_are_shown_once(world: World, live: Stor
         live.phase(node, Phase.BACKOFF, Cause.UNREACHABLE)
     wait(20, live)
     assert world.kinds == [("observer_lost", False)]
-    assert world.notified[0].alert.text == "No data from any gateway: the state of the cluster is unknown."
+    assert world.notified[0].alert.text == "No data from any server: the state of the cluster is unknown."
 
 
 class Screen:
@@ -216,7 +216,7 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
     key, notice = desk.screen.shown[0]
     assert notice == Notice(
         "Demo: Incident",
-        "node1 is stopped. Whether writes work is unknown. Since 22:13:20.000 UTC.",
+        "node1 is stopped. It is unknown whether writes work. Since 22:13:20.000 UTC.",
         "normal",
         "dialog-warning",
     )
@@ -229,8 +229,7 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
         key,
         Notice(
             "Resolved: Demo: Incident (6\xa0s)",
-            "From 22:13:20.000 UTC to 22:13:26.000 UTC: "
-            "“node1 was stopped; writes may have paused for an unknown time.”",
+            "From 22:13:20.000 UTC to 22:13:26.000 UTC: “node1 was stopped; writes may have paused.”",
         ),
     )
 

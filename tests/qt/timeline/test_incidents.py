@@ -123,7 +123,7 @@ def incidents(qtbot: QtBot) -> Iterator[Incidents]:
 
 @pytest.mark.parametrize(
     ("suffered", "said"),
-    [({"slow_s": 38}, "Writes were slow."), ({"saw_outage": True}, "Writes were stopped at times.")],
+    [({"slow_s": 38}, "Writes were slow."), ({"saw_outage": True}, "Writes were stopped intermittently.")],
 )
 def test_row_says_that_writes_suffered_from_another_incident(
     incidents: Incidents, suffered: dict[str, object], said: str
@@ -329,7 +329,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
         event(12, "state_change", StateChange("Candidate", "Leader", 2), "node2"),
         event(12, "leader_change", LeaderChange("node1", "node2", 2), "node2"),
         event(13, "status_timeout", NodeReach("node1", "no status")),
-        event(14, "node_unreachable", NodeReach("node1", "it is stopped, as its own gateway reports")),
+        event(14, "node_unreachable", NodeReach("node1", "it is stopped, according to its own gateway")),
         event(40, "error", ServerError("Failed to retrieve cluster status")),
         event(50, "node_reachable", NodeReach("node1", "")),
         event(50, "node_restarted", NodeRestarted("node1", 20 * NS, NS)),

@@ -78,7 +78,7 @@ async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo, until: U
 
 
 async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
-    demo.error = "The demo gateway rejected the fault: node: is the last voter"
+    demo.error = "The demo server rejected the fault: node: is the last voter"
     panel.buttons["speed"].click()
     await until(lambda: panel.error.text() == demo.error)
     assert panel.buttons["speed"].text() == "Speed: 1×"

@@ -104,7 +104,7 @@ def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
     header.refresh()
     # The last statuses were valid for 7 of these seconds.
     assert (header.headline.text, header.headline.duration) == ("Unknown", "for 34\xa0s")
-    assert "Whether writes work is unknown." in header.headline.sentence
+    assert "It is unknown whether writes work." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
     with qtbot.waitSignal(header.reconnect_requested):

@@ -95,7 +95,7 @@ async def test_a_cluster_of_the_last_session_asks_to_sign_in(window: MainWindow,
     host.waiting = (PROD, SavedCluster(id="", name="", addresses=("http://127.0.0.1:8080",)))
     save(window, host, PROD)
     for row in window.start_page.saved_clusters:
-        assert "Its password is not saved" in row.accessibleName()
+        assert "Password not saved" in row.accessibleName()
     *_others, discard = window.start_page.menu(window.start_page.saved_clusters[0]).actions()
     discard.trigger()
     assert host.asked == [("forget", PROD)]

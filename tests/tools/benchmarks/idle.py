@@ -58,7 +58,7 @@ def measure(is_tiny: bool) -> list[Figure]:
     ):
         try:
             assert served.stdout is not None
-            lines = (line for line in served.stdout if "gateway of" in line)
+            lines = (line for line in served.stdout if "serving node" in line)
             addresses = [next(lines).rpartition(" at ")[2].strip() for _node in range(3)]
             demo = both.submit(_share, *times_s, ["--demo", "--seed", "7"])
             seen = _share(*times_s, [",".join(addresses), "--user", "admin"])

@@ -110,6 +110,14 @@ _PAGE: Final = Step(
     "A member builds each response in its memory, several times as large as the data.",
 )
 
+
+def _sent_to_clients(report: MemberReport) -> float | None:
+    # A counter that did not rise is not recorded, so only the gauges that are read with it show that it was read.
+    last = report.measurements[-1]
+    is_measured = last.memory_bytes is not None or last.keys is not None
+    return per_second(report, lambda one: one.client_bytes) if is_measured else None
+
+
 RULE = Rule(
     name="large_reads",
     condition=_find,
@@ -137,7 +145,7 @@ RULE = Rule(
             "To clients",
             "B/s",
             "What each member sends for reads, watches and backups.",
-            lambda report: per_second(report, lambda one: one.client_bytes),
+            _sent_to_clients,
         ),
         Graph(
             "memory",

@@ -39,7 +39,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if observer.report.stopped is not None:
             yield loss(
                 member,
-                f"The {observer.server} of {node} reports that it is stopped.",
+                f"The gateway of {node} reports that it is stopped.",
                 clue=Clue(kind="stopped:reported", message=observer.report.stopped),
             )
         elif is_closed(observer) or _is_retrying(facts, node, observer):
@@ -52,7 +52,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         elif _has_no_status(observer):
             yield loss(
                 member,
-                f"The {observer.server} of {node} responds, but has no status of it.",
+                f"The gateway of {node} responds, but has no status of it.",
                 is_probable=True,
                 clue=Clue(kind="stopped"),
             )

@@ -56,7 +56,7 @@ CAPABILITIES: Final = Capabilities(
     pushes_changes=False,
     reports_latency=False,
     without_metrics=(
-        "Without them, slow disks, a database that fills up, waiting writes and broken links are not seen. "
+        "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected. "
         "Connect with ssh://, or start etcd with --listen-metrics-urls and specify that port with --metrics-port."
     ),
     programs=PROGRAMS,

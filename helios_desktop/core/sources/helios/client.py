@@ -136,7 +136,7 @@ class GatewayClient:
             failure = replace(failure_of_status(status, self.redactor.detail(text)), retry_after_s=retry_after_s)
         elif not text.lstrip().startswith("{"):
             # Many web servers respond to any path with their start page.
-            failure = Failure(Cause.NOT_HELIOS, f"{call.value}: not a gateway's response", retry_after_s)
+            failure = Failure(Cause.NOT_HELIOS, f"{call.value}: not a Helios response", retry_after_s)
         return RestResponse(status, self.redactor.data(text), failure)
 
     async def download_recording(self, token: str, since_ns: int, until_ns: int, path: Path) -> bool:

@@ -156,7 +156,7 @@ def decode(frame: str | bytes) -> DecodedFrame:
     message_type = message.get("type") if isinstance(message, dict) else None
     if not isinstance(message_type, str) or len(message_type) > MAX_TEXT:
         return DecodedFrame(
-            "", "", Malformed("a message must be an object with a short text as `type`", as_text(frame))
+            "", "", Malformed("a message must be an object with a short string as `type`", as_text(frame))
         )
     decoder = PartialDecoder()
     envelope = decoder.read(message, _ENVELOPE, "message")

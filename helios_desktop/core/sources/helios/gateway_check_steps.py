@@ -237,12 +237,12 @@ class RestChecks:
             advice = "" if self._address.is_encrypted else "Check the port. If it requires TLS, use https://."
             return failed(error.failure, advice)
         if response.status == 401:
-            return ok("Gateway found; login required (401), as expected.")
+            return ok("Server found; login required (401), as expected.")
         failure = self._failure_of(response)
         if response.status >= 500 or 300 <= response.status < 400:
             return failed(failure)
         if response.status in _NOT_FOUND:
-            return ok("Response received. The next steps show whether this is a gateway.")
+            return ok("Response received. The next steps show whether it speaks the Helios protocol.")
         advice = f"If this is etcd, use etcd://{self._address.host_and_port}."
         return note(f"Unexpected response instead of 401: {failure.detail}.", advice)
 
@@ -266,7 +266,7 @@ class RestChecks:
                     case _:
                         return failed(error.failure)
             return ok(f"{path} responds to logins.")
-        return failed(failure, f"Check the address: the gateway has none of the paths {' '.join(LOGIN_PATHS)}.")
+        return failed(failure, f"Check the address: the server has none of the paths {' '.join(LOGIN_PATHS)}.")
 
     async def try_credentials(self) -> Verdict:
         """Return the result of the login, or what is known about the given token."""
@@ -413,9 +413,9 @@ class SocketChecks:
         if not isinstance(status, Status):
             return skipped("Skipped: only a status shows the protocol, and none was received.")
         if status.node is not None:
-            return ok("Go gateway API; some data is polled over REST.")
+            return ok("Helios gateway; some data is polled over REST.")
         if message is not None and message.boot is not None and message.seq is not None:
-            return ok("Gateway of Helios Desktop (helios-gateway).")
+            return ok("Recorder or demo server (helios-gateway).")
         return ok("Documented API; all message types are pushed.")
 
     async def try_clock(self) -> Verdict:

@@ -143,10 +143,11 @@ class NatsConnection:
         elif isinstance(error, FAILURES):
             advice = "Check that nats-server is running with JetStream, and has space."
         else:
-            advice = "If this lasts, check the clocks of the gateways, the space of NATS, and who can write to it."
+            advice = "If this lasts, check the clocks of the recorders, the space of NATS, and who can write to it."
         return (
-            f"This gateway observes alone, without NATS at {', '.join(self.access.servers)} ({reason}). {advice} "
-            "It joins again by itself."
+            f"This recorder is running standalone, without NATS at {', '.join(self.access.servers)} ({reason}). "
+            f"{advice} "
+            "It rejoins automatically."
         )
 
 

@@ -90,7 +90,9 @@ class SharedStream:
             group.create_task(self._keep_alive())
             group.create_task(self._store_recordings(monitor))
             if has_run:  # a replay could repeat what made the last monitor fail
-                self._go_alone(self._replica, "This gateway starts again, and observes alone until it has joined NATS.")
+                self._go_alone(
+                    self._replica, "This recorder is starting over, and runs standalone until it has joined NATS."
+                )
             while True:
                 connection = NatsConnection(self._access, allows_plain_text=self._config.allows_plain_text)
                 session = self._session = _SharingAttempt(connection, self._config.name, self._replica, notifier)
@@ -178,7 +180,7 @@ class _SharingAttempt:
             # Counted instead of measured, so that a suspension of this machine does not count.
             self._silent_s += 1
             self._unshared_s += 1
-        raise self._connection.error or SharingError("nothing up to date arrives from it")
+        raise self._connection.error or SharingError("it sends no current data")
 
     async def _share(self) -> None:
         await self._connection.open()
@@ -212,7 +214,7 @@ class _SharingAttempt:
                 await asyncio.sleep(RETRY_S)
             finally:
                 if self.is_holder:
-                    _log.warning("this gateway no longer observes %s for the others", self._cluster)
+                    _log.warning("this recorder no longer watches %s for the others", self._cluster)
                 self.is_holder = False
 
     def _apply(self, number: int, observations: Sequence[Observation]) -> None:
@@ -271,7 +273,7 @@ class _SharingAttempt:
                     replica.apply_own(state.now_ns)
                     replica.join(self._stream.identity, number, state)
                     self._silent_s = 0
-                    _log.warning("this gateway follows the one that observes %s again", self._cluster)
+                    _log.warning("this recorder is again following the one that watches %s", self._cluster)
             return replica.is_alone
 
         try:
@@ -293,7 +295,7 @@ class _SharingAttempt:
                 await self._connection.on_error(error)
                 await asyncio.sleep(RETRY_S)
         replica.observe()
-        _log.warning("this gateway observes %s now", self._cluster)
+        _log.warning("this recorder now watches %s", self._cluster)
         self.is_holder, checkpoint_s = True, loop.time() + (CHECKPOINT_S if replica.number == 1 else 0)
         while True:
             if loop.time() >= checkpoint_s:

@@ -143,7 +143,7 @@ def test_lost_quorum_belongs_to_the_loss_that_caused_it() -> None:
 def test_election_during_an_alarm_keeps_its_own_outage() -> None:
     faults = (replace(fault("no_space", "", 50, 200, is_lost=False), detail="full database"), *KILLED.faults)
     past = replace(KILLED, faults=faults, outages=(outage(50, 200, is_refused=True), *KILLED.outages))
-    full = "a full database blocked writes; writes were refused for 2 min 30 s to 2 min 31 s"
+    full = "a full database blocked writes for 2 min 30 s to 2 min 31 s"
     assert summaries(past) == [full, *summaries(KILLED)]
 
 
