@@ -197,7 +197,7 @@ class Watch:
             if first_connection.failure is not None:
                 self.stop(_failed(first_connection.failure))
             elif first_connection.outage is not None and first_connection.outage is not known_outage:
-                others = ", also the members that were found earlier" if self._monitor.knows_members else ""
+                others = ", including the members that were found earlier" if self._monitor.knows_members else ""
                 self._report(f"{first_connection.outage.sentence} Still trying{others}.")
         elif not was_established:
             self._monitor.config = replace(self._monitor.config, is_unattended=True)

@@ -34,7 +34,7 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
     assert "cp3 took over" in second
     assert "leadership moved from cp3 to cp1" in third
     assert " for 12.2 to " in last
-    assert done.stderr.count("lines of etcd from 3 files") == 1
+    assert done.stderr.count("log lines from 3 files") == 1
     assert not list((tmp_path / "scratch").iterdir())
 
 

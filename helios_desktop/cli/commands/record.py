@@ -54,7 +54,7 @@ class RecordOptions:
 async def command(
     *, source: GivenSource, path: Path, overwrites: bool, for_s: float | None, since: Instant | None, notifies: bool
 ) -> int:
-    """Record a cluster in a file, until Ctrl-C or SIGTERM."""
+    """Record a cluster to a file, until Ctrl-C or SIGTERM."""
     async with open_cluster(source, notifies=notifies, since=since) as cluster:
         return await record(cluster, RecordOptions(path, for_s, overwrites), sys.stderr)
 

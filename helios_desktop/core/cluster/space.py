@@ -43,8 +43,8 @@ _COMPACT: Final = Step(
     "{etcdctl} --command-timeout=5m compact --physical REVISION",
 )
 _DEFRAGMENT: Final = Step(
-    "Then defragment one member after the other, the leader last.",
-    "Only that makes the file smaller. A member does not respond meanwhile.",
+    "Then defragment one member at a time, the leader last.",
+    "Only that makes the file smaller. A member does not respond while it is being defragmented.",
     "{etcdctl} --endpoints=MEMBER --command-timeout=5m defrag",
 )
 FREE_SPACE: Final = (_BACK_UP, _COMPACT, _DEFRAGMENT)
@@ -55,7 +55,7 @@ COUNT_KEYS: Final = Step(
     " | grep . | sed -E 's,/[^/]*$|[0-9]+$,,' | cut -d/ -f1-3 | sort | uniq -c | sort -rn | head",
 )
 COMPACT_REGULARLY: Final = Step(
-    "Check when it was last compacted. Turn on automatic compaction on all members, or let it keep less.",
+    "Check when it was last compacted. Turn on automatic compaction on all members, or shorten its retention.",
     "That is --auto-compaction-retention=1h. In Kubernetes the API server compacts: check --etcd-compaction-interval.",
     ON_HOST + "journalctl -u {unit} -g 'finished scheduled compaction' -n 3",
 )
@@ -241,7 +241,7 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     sizes = size_text(latest.size_bytes or 0, latest.quota_bytes)
     text = f"The database of {node} uses {with_unit(percent, '%')} of its quota ({sizes})."
     if share < 1 and (forecast := forecast_text(report) if threat is None else _left_text(threat.left_ns)):
-        text += f" At its present growth, it will be {forecast}."
+        text += f" At the current growth rate, it will be {forecast}."
     yield Finding(
         text=text if content is None else f"{text} {content.text}",
         evidence=report.measured,

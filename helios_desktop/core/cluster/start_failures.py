@@ -6,7 +6,7 @@ from typing import Final
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 READ_LOG: Final = ON_HOST + "journalctl -u {unit} {period}"
-BACK_UP: Final = Step("Back up the data.", "Run etcdctl with a member that works.", "{etcdctl} snapshot save backup.db")
+BACK_UP: Final = Step("Back up the data.", "Run etcdctl against a healthy member.", "{etcdctl} snapshot save backup.db")
 _REMOVE: Final = Step(
     "Copy the next steps, and remove {node} from the cluster.",
     "If that fails, no quorum may be left. Then stop here, and bring back other members first.",
@@ -14,35 +14,35 @@ _REMOVE: Final = Step(
 )
 ADD_AGAIN: Final = (
     Step(
-        "On the machine of {node} only: stop it, and move its data aside, also a separate --wal-dir.",
+        "On the machine of {node} only: stop it, and move its data aside, including a separate --wal-dir.",
         "For a static pod, move its manifest away, and run only `mv`. Keep the data until the cluster is healthy.",
         ON_HOST + "systemctl stop {unit} && mv -T {data_dir}/member {data_dir}/member.old",
     ),
     Step(
         "Add it as a learner, and start it with the --initial-cluster and --initial-cluster-state that this prints.",
-        "A learner does not count for the quorum, so a start that fails does no harm.",
+        "A learner does not count towards the quorum, so a failed start does no harm.",
         "{etcdctl} member add {node} --learner --peer-urls={peer_urls}",
     ),
     Step(
-        "Give it its vote back, with the ID that was printed.",
-        "This is refused until it has all data.",
+        "Promote it to a voting member, with the ID that was printed.",
+        "This is refused until it has caught up.",
         "{etcdctl} member promote NEW_ID",
     ),
 )
 REPLACE: Final = (BACK_UP, _REMOVE, *ADD_AGAIN)
 _RESTORE: Final = (
     Step(
-        "Remove no member, and delete nothing.",
-        "Without a quorum, {node} cannot be replaced. Go on only if no quorum can be started with its own data.",
+        "Do not remove any member, and do not delete anything.",
+        "Without a quorum, {node} cannot be replaced. Continue only if no quorum can be started with its own data.",
     ),
     Step(
-        "Save the data of a member that still runs.",
-        "If none does, use an intact member/snap/db with --skip-hash-check, or a backup. Later writes are lost.",
+        "Save the data of a member that is still running.",
+        "If none is, use an intact member/snap/db with --skip-hash-check, or a backup. Later writes are lost.",
         "{etcdctl} snapshot save backup.db",
     ),
     Step(
         "Stop all members, and restore that file on each one, into a new folder.",
-        "The old folders stay as they are. Each member gets its own name and URL, and the same list of all.",
+        "The old folders stay as they are. Each member gets its own name and URL, and the same member list.",
         "{etcdutl} snapshot restore backup.db --data-dir={data_dir}.restored --name={node}"
         " --initial-advertise-peer-urls={peer_urls} --initial-cluster=NAME=URL,NAME=URL,…",
     ),
@@ -75,7 +75,7 @@ def cannot_run(name: str, label: str, reason: str, why: str, advice: tuple[Step,
         resolved=f"{{nodes}} {{probably}}could not run{{duration}} because of {reason}",
         why=why,
         begins="{nodes} failed",
-        ends="{nodes} ran again",
+        ends="{nodes} {was} running again",
         advice=advice,
         advice_without_quorum=(*own, *_RESTORE) if BACK_UP in advice else (),
         review=(review,),

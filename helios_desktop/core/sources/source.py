@@ -26,7 +26,7 @@ MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """The longest part that a gateway sends at once."""
 NO_PAST: Final = (
     "No access to logs: --since reads etcd's logs on its machines. Use ssh://HOST, or “sudo helios-desktop etcd” on a "
-    "member. For what a gateway has recorded, use “helios-desktop fetch”."
+    "member. For a recorder's history, use “helios-desktop fetch”."
 )
 
 

@@ -92,7 +92,7 @@ def test_incident_that_is_over_needs_no_state() -> None:
     _truth, (incident,), _state = lab_incidents("power-off-leader")
     story = incident_story(incident, ClusterState(), UTC)
     assert story.title == "n1 was stopped"
-    assert story.why == "The process of the leader ended, and the other members elected a new leader."
+    assert story.why == "The process of the leader terminated, and the other members elected a new leader."
     assert story.impact.what.startswith("Stopped for 0.9 to 3.1")
     assert [one.what for one in story.marks] == [
         "n1 stopped responding",
@@ -257,4 +257,4 @@ def test_member_that_is_killed_after_large_reads_has_one_story_with_both() -> No
     assert (story.title, story.duration) == (f"{incident.node} was stopped after large reads", "")
     assert [one.what for one in story.marks[:2]] == ["The large reads began", f"{incident.node} stopped responding"]
     assert "memory" in story.graphs
-    assert any("in pages" in step.what for step in story.steps)
+    assert any("paginate" in step.what for step in story.steps)

@@ -89,7 +89,7 @@ def test_part_can_be_saved_and_rebuilt_with_its_remarks(stops: Path, tmp_path: P
     save(stops, part, Creator("1", 1), since_ns=at("18:33:45", stops))
     manifest = rebuild(part, rebuilt, Creator("1", 1)).manifest
     assert incidents(rebuilt) == incidents(stops)[3:]
-    assert (manifest.remarks[0], manifest.gaps) == ("Read 944 lines of etcd from 3 files.", ())
+    assert (manifest.remarks[0], manifest.gaps) == ("Read 944 log lines from 3 files.", ())
 
 
 def test_other_files_and_clusters_are_remarked(tmp_path: Path) -> None:

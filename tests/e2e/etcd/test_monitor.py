@@ -203,7 +203,7 @@ async def drop_responses_of_follower(cluster: Cluster, watch: Watch) -> None:
     follower = await find_follower(cluster)
     cluster.delay_sent(follower, DROPPED)
     watch.not_logged.add(f"reachability {follower.name}")
-    await until(lambda: f"{follower.name} runs, but takes no part" in watch.incidents)
+    await until(lambda: f"{follower.name} is running, but not taking part" in watch.incidents)
 
 
 async def drop_messages_to_leader(cluster: Cluster, watch: Watch) -> None:

@@ -118,7 +118,7 @@ async def test_split_brain_lists_who_claims_leadership(explain: Explain) -> None
     page = explain(made.story)
     text = page.text.plain_text
     assert "leadership in term 42." in text
-    assert "Stop all writes by clients." in text
+    assert "Stop all client writes." in text
 
 
 async def test_large_cluster_lists_only_some_reports_and_has_no_drawing(explain: Explain) -> None:

@@ -45,7 +45,7 @@ ROLLING: Final = Expected(("rolling_restart",), side_effects=GONE, level=None, i
 
 async def _roll(lab: Lab, pause_s: float) -> None:
     await lab.watch()
-    lab.begin("the members are restarted one after the other", involved=lab.members)
+    lab.begin("the members are restarted one at a time", involved=lab.members)
     for member in lab.members:
         lab.step(f"{member} gets SIGTERM; {await lab.leader()} is leader", [member])
         await member.stop()

@@ -302,7 +302,7 @@ async def does_not_start(lab: Lab) -> str:
     member.start()
     await asyncio.sleep(SETTLE_S + 10)  # until it has logged that it cannot join
     await _run(lab, f"helios-desktop check ssh://{member}")
-    assert "fails at TLS" in control.read_text(), control.read_text()
+    assert "fails the TLS handshake" in control.read_text(), control.read_text()
     return "both name a damaged WAL, and check also a rejected certificate"
 
 

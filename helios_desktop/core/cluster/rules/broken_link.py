@@ -94,20 +94,20 @@ RULE = Rule(
     label="Links fail",
     active="links of {nodes} fail",
     resolved="links of {nodes} failed{duration}",
-    why="{who} cannot reach some of the members that run",
+    why="{who} cannot reach some of the other running members",
     begins="Links began to fail",
     ends="All links worked again",
     advice=(
         Step(
             "Check the peer connections of {nodes} for packet loss and firewall rules,",
-            "in both directions. An election can need these links.",
+            "in both directions. An election may need these links.",
             "ping -c 50 -i 0.2 {host}",
         ),
         Step(
             "Look for rejected connections in the log of {node}.",
             command=ON_HOST + "journalctl -u {unit} {period} | grep -i peer | tail",
         ),
-        Step("Do not restart the leader meanwhile.", "The others may be unable to elect a new one."),
+        Step("Do not restart the leader in the meantime.", "The others may be unable to elect a new one."),
     ),
     review=(
         Step(
@@ -126,7 +126,7 @@ RULE = Rule(
             "links",
             "Links",
             "",
-            "How many links to its peers each member has at most, by their heartbeats.",
+            "The most peer links that each member can have working, judging by their heartbeats.",
             lambda report: report.measurements[-1].links,
             is_low_bad=True,
         ),

@@ -39,11 +39,11 @@ RULE = Rule(
     resolved="{nodes} {was} ready to be promoted",
     why="a learner has the data, but no vote",
     begins="The learner joined",
-    ends="It was no longer waiting",
+    ends="It was no longer waiting for promotion",
     advice=(
         Step(
             "Promote {node}.",
-            "Until then it has no vote, and the cluster tolerates no more failures with it.",
+            "Until then it has no vote, and does not add to the failure tolerance.",
             "{etcdctl} member promote {member_id}",
         ),
     ),

@@ -57,17 +57,20 @@ RULE = Rule(
     active="{nodes} need{s} a new certificate ({detail})",
     resolved="{nodes} needed a new certificate",
     why="a certificate is about to expire or has expired, and new clients need a valid one",
-    begins="The certificate was close to its end",
+    begins="The certificate was close to expiry",
     ends="A new certificate was in use",
     advice=(
         Step(
             "Renew the certificate of {nodes}.",
-            "When it expires, clients can no longer connect. The certificates for peers may be as old.",
+            "When it expires, clients can no longer connect. The peer certificates may be just as old.",
             "openssl s_client -connect {endpoint} </dev/null | openssl x509 -noout -enddate",
         ),
     ),
     review=(
-        Step("Check that the certificates for peers were renewed too.", "The monitor sees only those for clients."),
+        Step(
+            "Check that the peer certificates were renewed too.",
+            "The monitor sees only the certificate on the client port.",
+        ),
     ),
     can_see=_has_certificate,
 )

@@ -4,7 +4,8 @@ from helios_desktop.core.cluster.rule import Rule, Scope, Step
 
 _COMPARE = Step(
     "Compare the cluster IDs of all members.",
-    "A member gets a new one if it starts with an empty data folder and --initial-cluster-state=new, or by a restore.",
+    "A member gets a new one if it starts with an empty data folder and --initial-cluster-state=new, or if it is "
+    "restored from a backup.",
     "{etcdctl} --endpoints=MEMBER endpoint status -w fields",
 )
 
@@ -15,12 +16,12 @@ RULE = Rule(
     scope=Scope.CONDITION,
     rank=59,
     label="Cluster IDs differ",
-    active="{nodes} {has} another cluster ID than {detail}",
-    resolved="{nodes} had another cluster ID than {detail}",
+    active="{nodes} {has} a different cluster ID from {detail}",
+    resolved="{nodes} had a different cluster ID from {detail}",
     why="members with different cluster IDs ignore each other's messages",
     begins="Messages were ignored",
-    ends="No more were ignored",
-    advice=(_COMPARE, Step("Remove no data until you know which members have the data that you need.")),
+    ends="Messages were no longer ignored",
+    advice=(_COMPARE, Step("Do not remove any data until you know which members have the data that you need.")),
     review=(_COMPARE,),
     can_see=lambda _facts, _node: True,
 )

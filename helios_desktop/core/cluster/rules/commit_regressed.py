@@ -41,10 +41,10 @@ RULE = Rule(
     resolved="the commit index of {nodes} was below {detail}{duration}",
     why="a running process would never lower its commit index, so another one may have responded under its name",
     begins="The commit index fell",
-    ends="It was as high as before",
+    ends="It was back at its previous value",
     advice=(
         Step("Back up the data of all members", "before you change anything.", "{etcdctl} snapshot save backup.db"),
-        Step("Find out which process responds for {node},", "and save its log from {at} on."),
+        Step("Find out which process is responding as {node},", "and save its log from {at} on."),
     ),
     review=None,
 )

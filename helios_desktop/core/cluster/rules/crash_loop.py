@@ -35,8 +35,8 @@ RULE = Rule(
     label="Crash loop",
     active="{nodes} {is} in a crash loop ({detail})",
     resolved="{nodes} {was} in a crash loop{duration} ({detail})",
-    why="the process{es} of {who} ended again and again",
-    begins="The process ended for the first time",
+    why="the process{es} of {who} exited repeatedly",
+    begins="The process exited for the first time",
     ends="It kept running",
     advice=(
         Step(
@@ -48,7 +48,7 @@ RULE = Rule(
             "Check the system log of {host} for out-of-memory kills.",
             command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
         ),
-        Step("Check whether its disk is full, or a liveness probe restarts it.", command=ON_HOST + "df -h"),
+        Step("Check whether its disk is full, or a liveness probe is restarting it.", command=ON_HOST + "df -h"),
     ),
     review=(
         Step(

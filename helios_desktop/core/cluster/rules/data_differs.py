@@ -110,7 +110,7 @@ RULE = Rule(
     resolved="data differed {where} ({detail})",
     why="the same request can get different results from different members",
     begins="The difference was found",
-    ends="No difference was left",
+    ends="The difference was gone",
     advice=(
         Step(
             "Back up the data of all members",
@@ -123,8 +123,8 @@ RULE = Rule(
             "{etcdctl} endpoint hashkv --cluster --rev=REVISION",
         ),
         Step(
-            "Replace no member unless the comparison advises that.",
-            "It does if a second comparison confirms that the member differs from the majority.",
+            "Do not replace a member unless the comparison recommends it.",
+            "It does so if a second comparison confirms that the member differs from the majority.",
         ),
         Step("Finally, disarm the alarm, if there is one.", command="{etcdctl} alarm disarm"),
     ),

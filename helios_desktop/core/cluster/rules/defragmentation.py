@@ -32,7 +32,7 @@ RULE = Rule(
     why="{who} {has} to rewrite {its} database, and cannot serve clients meanwhile",
     begins="The defragmentation began",
     ends="It was finished",
-    advice=(Step("Wait until it is finished.", "Do not defragment another member meanwhile."),),
+    advice=(Step("Wait until it is finished.", "Do not defragment another member in the meantime."),),
     review=(Step("If it was not planned, check which job started it.", command=ON_HOST + "journalctl {period}"),),
     graphs=("quota",),
     can_see=is_measured,

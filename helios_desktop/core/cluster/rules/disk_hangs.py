@@ -29,7 +29,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if is_seen and _has_work(facts, node, report, still) and not is_network:
             yield Finding(
                 nodes=(node,),
-                text=f"{node} runs and has work, but writes nothing to its disk.",
+                text=f"{node} is running and not idle, but is writing nothing to its disk.",
                 evidence=report.measured,
                 since_ns=start_ns(still),
                 is_probable=True,
@@ -76,15 +76,19 @@ RULE = Rule(
     advice=(
         Step(
             "Check whether writes to the disk{pl} of {nodes} complete.",
-            "A disk that hangs is busy without any.",
+            "A hung disk is busy, but completes none.",
             ON_HOST + "iostat -x 1 5",
         ),
-        Step("Look for errors of the disk or its storage since {at}.", command=ON_HOST + "dmesg -T | tail -n 50"),
-        Step("Do not delete the data of {nodes}.", "A member continues by itself when its disk works again."),
+        Step("Look for disk or storage errors since {at}.", command=ON_HOST + "dmesg -T | tail -n 50"),
+        Step("Do not delete the data of {nodes}.", "A member recovers on its own once its disk works again."),
     ),
     review=(
-        Step("Look for errors of the disk or its storage.", command=ON_HOST + "journalctl -k {period}"),
-        Step("Check what else ran on that host,", "such as a snapshot or a backup.", ON_HOST + "journalctl {period}"),
+        Step("Look for disk or storage errors.", command=ON_HOST + "journalctl -k {period}"),
+        Step(
+            "Check what else was running on the affected machine,",
+            "such as a snapshot or a backup.",
+            ON_HOST + "journalctl {period}",
+        ),
     ),
     graphs=(
         Graph(

@@ -11,8 +11,8 @@ RULE = replace(
     cannot_run(
         "does_not_start",
         "Does not start",
-        "an error at {its} start ({detail})",
-        why="the process{es} of {who} ended before joining the cluster",
+        "an error at startup ({detail})",
+        why="the process{es} of {who} exited before joining the cluster",
         advice=(
             _READ,
             Step("Check what was changed before {at},", "such as its options, its version, or the owner of its files."),

@@ -34,7 +34,7 @@ RULE = Rule(
     ends="Only one was left",
     advice=(
         Step("Find out which processes use the id {node}.", command="{etcdctl} member list -w table"),
-        Step("Give one of them another id.", "Until then, reports about {node} are uncertain."),
+        Step("Give one of them a different id.", "Until then, reports about {node} are uncertain."),
     ),
-    review=(Step("Check that each member has an id of its own.", command="{etcdctl} member list -w table"),),
+    review=(Step("Check that each member has a unique id.", command="{etcdctl} member list -w table"),),
 )

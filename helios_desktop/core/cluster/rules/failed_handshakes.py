@@ -16,7 +16,10 @@ RULE = Rule(
     ends="No more failures were logged",
     advice=(
         Step("Check the dates and names in the server certificate{pl} of {nodes}.", "Check the clocks, too."),
-        Step("Read the log of the client at `remote-addr`.", "If it is the one that refuses, only it knows why."),
+        Step(
+            "Read the log of the client at `remote-addr`.",
+            "If the client is the one that refuses, only its log shows why.",
+        ),
     ),
     review=None,
 )

@@ -22,10 +22,11 @@ RULE = Rule(
     resolved="the database was filling up{duration} ({detail})",
     why="the database keeps growing towards its quota, at which it would reject all writes",
     begins="The database began to run out of space",
-    ends="It no longer ran out of space",
+    ends="It was no longer running out of space",
     advice=(
         COUNT_KEYS._replace(
-            what="Find out whether keys, their values or the history grow, and stop a client that writes too much.",
+            what="Find out whether the keys, their values or the history are growing, and stop any client that "
+            "writes too much.",
             why="This command reads all keys, so send it to a follower. The next steps only free the history.",
         ),
         *FREE_SPACE,

@@ -63,8 +63,8 @@ RULE = Rule(
     label="Unstable leadership",
     active="leadership is unstable ({detail})",
     resolved="leadership was unstable{duration} ({detail})",
-    why="followers miss the heartbeats of leaders that run, and each election interrupts writes",
-    begins="The first of the elections took place",
+    why="followers miss heartbeats although the leader is running, and each election interrupts writes",
+    begins="The first election took place",
     ends="Leadership was stable again",
     advice=(
         Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
@@ -74,7 +74,7 @@ RULE = Rule(
     ),
     review=(
         Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
-        Step("Check what else ran on the members that were leader.", command=ON_HOST + "journalctl {period}"),
+        Step("Check what else was running on the members that were leader.", command=ON_HOST + "journalctl {period}"),
     ),
     graphs=("term",),
     disturbs=True,

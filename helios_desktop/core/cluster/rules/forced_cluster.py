@@ -33,9 +33,11 @@ RULE = Rule(
     ends="",
     advice=(
         Step("Do not start the dropped members with their old data.", "They could form a second cluster."),
-        Step("Back up the data of all members, also of the dropped ones.", command="{etcdctl} snapshot save backup.db"),
+        Step(
+            "Back up the data of all members, including the dropped ones.", command="{etcdctl} snapshot save backup.db"
+        ),
         Step("Remove the option that forced the cluster,", "or the next restart drops all members again."),
-        Step("Then add the other members again, one after the other."),
+        Step("Then add the other members again, one at a time."),
     ),
     review=None,
 )

@@ -37,14 +37,16 @@ RULE = Rule(
     label="Frozen",
     active="{nodes} {is} {probably}frozen",
     resolved="{nodes} {was} {probably}frozen{duration}",
-    why="the process{es} of {who} {probably}stand{s} still without having ended",
+    why="the process{es} of {who} {is} {probably}frozen, but {has} not exited",
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
     advice=(
-        Step("Check whether {host} responds,", "and whether it swaps or its disk hangs.", ON_HOST + "vmstat 1 5"),
+        Step(
+            "Check whether {host} responds,", "and whether it is swapping or its disk is hung.", ON_HOST + "vmstat 1 5"
+        ),
         Step(
             "Check whether the process of {nodes} is paused.",
-            "Its state is T if it is, and D while it waits for a disk.",
+            "Its state is T if it is paused, and D if it is waiting for a disk.",
             ON_HOST + "ps -eo pid,stat,comm | awk '$2 ~ /^[TD]/'",
         ),
         Step("If only the process hangs, restart it.", "Its data is on disk."),

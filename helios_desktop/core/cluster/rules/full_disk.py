@@ -11,12 +11,12 @@ RULE = cannot_run(
     "a full disk",
     why="{who} {has} to write each entry to disk before confirming it",
     advice=(
-        Step("Check the file system of {node}.", "It can also lack inodes.", _SPACE),
+        Step("Check the file system of {node}.", "It may also have run out of inodes.", _SPACE),
         Step(
             "Enlarge it, or delete other files, such as logs and images.",
             "Delete nothing in the data folder: the member needs its WAL and snapshot files.",
         ),
-        Step("Start {nodes}.", "A static pod starts by itself.", ON_HOST + "systemctl start {unit}"),
+        Step("Start {nodes}.", "A static pod restarts automatically.", ON_HOST + "systemctl start {unit}"),
     ),
     review=Step(
         "Find out what filled the disk of {node}.", "It needs a file system of its own.", ON_HOST + "df -h --output"

@@ -21,9 +21,12 @@ RULE = Rule(
     resolved="a flood of keys was {probably}filling the database{duration} ({detail})",
     why="clients keep creating keys, which take space until they are deleted",
     begins="The database began to run out of space",
-    ends="It no longer ran out of space",
+    ends="It was no longer running out of space",
     advice=REMEDIES[KEYS],
-    review=(CHECK_SIZES, COUNT_KEYS._replace(what="Find the prefix with the most keys, and who creates them.")),
+    review=(
+        CHECK_SIZES,
+        COUNT_KEYS._replace(what="Find the prefix with the most keys, and find out who is creating them."),
+    ),
     graphs=(
         Graph(
             "keys",

@@ -106,7 +106,7 @@ _FIND_CLIENT: Final = Step(
     ON_HOST + "journalctl -u {unit} {period} | grep -E 'request stats|took too long' | tail",
 )
 _PAGE: Final = Step(
-    "Let that client read in pages, or read once and then watch.",
+    "Have that client paginate its reads, or read once and then watch.",
     "A member builds each response in its memory, several times as large as the data.",
 )
 
@@ -126,7 +126,7 @@ RULE = Rule(
     label="Large reads",
     active="large reads are {probably}straining {nodes}",
     resolved="large reads {probably}strained {nodes}{duration}",
-    why="clients keep reading so much data from {who} that the responses take much memory and processor time",
+    why="clients keep reading so much data from {who} that the responses use a lot of memory and CPU time",
     begins="The large reads began",
     ends="The large reads ended",
     advice=(
@@ -134,7 +134,7 @@ RULE = Rule(
         _PAGE,
         Step(
             "Check how much memory is left on {host}.",
-            "If it runs out, the member is killed, and the client turns to the next one.",
+            "If it runs out, the member is killed, and the client moves on to the next one.",
             ON_HOST + "free -m",
         ),
     ),
@@ -142,7 +142,7 @@ RULE = Rule(
     graphs=(
         Graph(
             "client_bytes",
-            "To clients",
+            "Sent to clients",
             "B/s",
             "What each member sends for reads, watches and backups.",
             _sent_to_clients,

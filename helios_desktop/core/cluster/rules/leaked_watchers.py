@@ -71,10 +71,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 _FIND_CLIENT: Final = Step(
     "List the clients of {node}.",
-    "One connection can carry any number of watchers, so suspect first what was deployed or changed before {at}.",
+    "One connection can carry any number of watchers, so start with whatever was deployed or changed before {at}.",
     ON_HOST + "ss -Htn state established sport = :2379",
 )
-_FIX: Final = Step("Let that client cancel each watch that it no longer needs.", "Otherwise they pile up again.")
+_FIX: Final = Step("Have that client cancel each watch that it no longer needs.", "Otherwise they pile up again.")
 
 RULE = Rule(
     name="leaked_watchers",
@@ -92,11 +92,12 @@ RULE = Rule(
         _FIND_CLIENT,
         Step(
             "Restart the suspected client, and check the graph of the watchers.",
-            "They end with its connection. If the member is restarted instead, they only move to another one.",
+            "Its watchers are closed with its connection. If the member is restarted instead, they only move to "
+            "another one.",
         ),
         _FIX,
     ),
-    review=(Step("Find out which client was restarted or changed when the watchers fell."), _FIX),
+    review=(Step("Find out which client was restarted or changed when the number of watchers fell."), _FIX),
     graphs=(
         Graph(
             "watchers",

@@ -102,7 +102,7 @@ RULE = Rule(
     begins="The compaction began",
     ends="It no longer blocked writes",
     advice=(
-        Step("Let it finish.", "After a restart, it would continue. Do not defragment meanwhile."),
+        Step("Let it finish.", "After a restart, it would continue. Do not defragment in the meantime."),
         _READ_LOG,
         *_PREVENT,
     ),
@@ -112,7 +112,7 @@ RULE = Rule(
             "compaction",
             "Compacting",
             "%",
-            "For how much of the time a compaction held the database of each member. A step counts when it ends.",
+            "The share of time in which a compaction locked each member's database. A step counts when it ends.",
             _blocked_percent,
         ),
         "pending",

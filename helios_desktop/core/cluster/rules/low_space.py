@@ -26,7 +26,7 @@ RULE = Rule(
     resolved="the database was nearly full{duration} ({detail})",
     why="the database is close to its quota, at which it would reject all writes",
     begins="The database came close to its quota",
-    ends="It no longer counted as nearly full",
+    ends="It was no longer nearly full",
     advice=(
         *FREE_SPACE,
         Step("If the data needs that much space, raise the quota.", "It is the same for all members."),

@@ -34,7 +34,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             phrases.append(f"{members_text(names)} {kind}{role * are_learners}")
     text = "The member list was changed."
     if waiting:
-        text = f"{waiting[0].node} takes no part yet."
+        text = f"{waiting[0].node} is not participating yet."
     level = Health.DEGRADED if waiting else Health.HEALTHY
     clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text), *marks]
     for node in sorted({one.node for one in recent} & facts.evidence.valid.keys()):
@@ -67,15 +67,15 @@ RULE = Rule(
     scope=Scope.CONDITION,
     rank=12,
     label="Membership change",
-    active="the members are being changed ({detail})",
-    resolved="the members were changed ({detail})",
+    active="the membership is changing ({detail})",
+    resolved="the membership changed ({detail})",
     why="the cluster agreed on a new member list: {detail}",
     begins="",
     ends="",
     advice=(
         Step(
             "Start each new member before the next change.",
-            "Unless it is a learner, the quorum counts its vote already.",
+            "Unless it is a learner, it already counts towards the quorum.",
             "{etcdctl} member list -w table",
         ),
     ),

@@ -80,7 +80,7 @@ RULE = Rule(
             "Once all members have a new minor version, there is no easy way back.",
             "{etcdctl} snapshot save backup.db",
         ),
-        Step("Upgrade {nodes}, or take the upgrade of the others back.", "Restart only one member at a time."),
+        Step("Upgrade {nodes}, or roll the others back.", "Restart only one member at a time."),
     ),
     review=(
         Step(

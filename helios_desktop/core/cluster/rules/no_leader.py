@@ -31,7 +31,7 @@ RULE = Rule(
     begins="",
     ends="",
     advice=(
-        Step("Check that the members run and reach each other.", "A leader needs the votes of a majority."),
+        Step("Check that the members are running and can reach each other.", "A leader needs the votes of a majority."),
         Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
         Step("Look for election timeouts in the log of each member from {at} on."),
     ),

@@ -18,7 +18,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         others = sorted(evidence.voters - blocked.keys())
         is_leaderless = not facts.leadership.exists and any(map(evidence.has_no_leader, blocked))
         yield Finding(
-            text=f"Writes are stopped, unless {members_text(others)} still run and have a quorum without the monitor.",
+            text=f"Writes are stopped, unless {members_text(others)} are still running and have a quorum that the "
+            f"monitor cannot see.",
             level=Health.CRITICAL,
             since_ns=facts.outage_since_ns,
             detail="no leader" if is_leaderless else "no working leader",
@@ -39,13 +40,13 @@ RULE = Rule(
     begins="",
     ends="",
     advice=(
-        Step("Check from another machine whether the other members run.", "They may still have a leader."),
+        Step("Check from another machine whether the other members are running.", "They may still have a leader."),
         Step("If they are down, bring them back.", "A leader needs the votes of a majority."),
-        Step("Do not force a new cluster while the others may run.", "That would be a split brain."),
+        Step("Do not force a new cluster while the others may be running.", "That would be a split brain."),
     ),
     review=(
         Step(
-            "Check in the logs of the other members whether they ran,",
+            "Check in the logs of the other members whether they were running,",
             "and whether they had a leader.",
             ON_HOST + "journalctl -u {unit} {period}",
         ),

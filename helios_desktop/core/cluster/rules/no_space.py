@@ -14,7 +14,7 @@ from helios_desktop.core.model.incident import Clue
 _FULL_OF: Final = {KEYS: "database full of keys", HISTORY: "database full of old versions"}
 _DISARM: Final = Step(
     "Finally, disarm the alarm.",
-    "Writes are refused until then, even if there is space again.",
+    "Writes are refused until then, even after space has been freed.",
     "{etcdctl} alarm disarm",
 )
 
@@ -59,7 +59,7 @@ RULE = Rule(
     label="No space",
     active="writes are refused ({detail})",
     resolved="a {detail} blocked writes",
-    why="an alarm blocks all requests but reading and deleting, until it is disarmed",
+    why="an alarm blocks all requests except reads and deletes, until it is disarmed",
     begins="The alarm was raised",
     ends="The alarm was disarmed",
     advice=(

@@ -45,7 +45,7 @@ RULE = Rule(
     condition=_find,
     reads="the commit index and the applied index of each member",
     rank=36,
-    label="Applies nothing",
+    label="Not applying",
     active="{nodes} {is} not applying entries",
     resolved="{nodes} {was} not applying entries{duration}",
     why="{who} receive{s} entries, but {its} data gets older and older",
@@ -57,8 +57,8 @@ RULE = Rule(
             "A very expensive request or a compaction can block all later ones.",
             ON_HOST + "journalctl -u {unit} {period}",
         ),
-        Step("Check the disk that has its database.", command=ON_HOST + "iostat -x 1 5"),
-        Step("Send clients to {peers} meanwhile.", "A member that applies nothing has old data."),
+        Step("Check the disk that holds its database.", command=ON_HOST + "iostat -x 1 5"),
+        Step("Send clients to {peers} in the meantime.", "A member that applies nothing has stale data."),
     ),
     review=(
         Step(

@@ -41,7 +41,7 @@ RULE = Rule(
     label="Not ready",
     active="{nodes} {is} {probably}stuck after a restart",
     resolved="{nodes} {was} {probably}stuck after a restart{duration}",
-    why="{who} {probably}run{s} again, but cannot load {its} data or join the others",
+    why="{who} {is} {probably}running again, but cannot load {its} data or join the others",
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
     advice=(
@@ -52,5 +52,5 @@ RULE = Rule(
         ),
         Step("Check what was changed before the restart,", "such as its peer certificate or its peer addresses."),
     ),
-    review=(Step("Look in its log for what delayed the start.", command=ON_HOST + "journalctl -u {unit} {period}"),),
+    review=(Step("Check its log for what delayed the start.", command=ON_HOST + "journalctl -u {unit} {period}"),),
 )

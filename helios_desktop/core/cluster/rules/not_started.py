@@ -25,11 +25,11 @@ RULE = Rule(
     label="Not started",
     active="{nodes} {was} added, but {has} {probably}not been started",
     resolved="{nodes} {was} added, but {probably}not started{duration}",
-    why="the quorum has to count a new voter even before it was started",
+    why="the quorum has to count a new voter even before its first start",
     begins="The member was added",
     ends="The member joined",
     advice=(
-        Step("Start the new member.", "Unless it is a learner, the quorum counts its vote already."),
+        Step("Start the new member.", "Unless it is a learner, it already counts towards the quorum."),
         Step("If it was added by mistake, remove it again.", command="{etcdctl} member remove {member_id}"),
     ),
     review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),

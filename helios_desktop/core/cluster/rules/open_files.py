@@ -69,9 +69,9 @@ RULE = Rule(
     label="Many open files",
     active="{nodes} {is} running out of open files ({detail})",
     resolved="{nodes} {was} running out of open files{duration}",
-    why="each connection to {who} needs a file, and close to the limit no new client is accepted",
+    why="each connection to {who} needs a file descriptor, and close to the limit no new client is accepted",
     begins="The open files came close to the limit",
-    ends="There were enough free files again",
+    ends="There were enough free file descriptors again",
     advice=(
         Step(
             "Find the client that has the most connections to {node}, and restart it.",
@@ -80,12 +80,16 @@ RULE = Rule(
             " | sort | uniq -c | sort -n | tail",
         ),
         Step(
-            "If the clients need that many connections, raise the limit, and restart one member after the other.",
+            "If the clients need that many connections, raise the limit, and restart the members one at a time.",
             "With systemd, it is LimitNOFILE.",
             ON_HOST + "systemctl show {unit} -p LimitNOFILESoft",
         ),
     ),
-    review=(Step("Check which client was restarted or updated at {at}.", "One that leaks connections does it again."),),
+    review=(
+        Step(
+            "Check which client was restarted or updated at {at}.", "A client that leaks connections will do so again."
+        ),
+    ),
     graphs=(
         Graph(
             "open_files",

@@ -13,7 +13,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if others:
         names, first = members_text(list(others)), next(iter(others.values()))
         yield Finding(
-            text=f"These addresses belong to another cluster than the others, and are ignored: {names}.",
+            text=f"These addresses belong to a different cluster from the others, and are ignored: {names}.",
             evidence=first.observation,
             since_ns=first.at_ns,
             detail=names,

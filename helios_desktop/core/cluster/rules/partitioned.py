@@ -11,7 +11,9 @@ from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts, Reachability.PARTITIONED):
-        yield loss(member, f"{member.id} runs, but takes no part." if member.reason is None else member.reason.text)
+        yield loss(
+            member, f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
+        )
     yield from in_hindsight(facts, "partitioned")
 
 
@@ -24,7 +26,7 @@ RULE = Rule(
     label="Partitioned",
     active="{nodes} {is} {probably}partitioned",
     resolved="{nodes} {was} {probably}partitioned{duration}",
-    why="{who} run{s}, but {is} {probably}cut off from at least one other member",
+    why="{who} {is} running, but {probably}cut off from at least one other member",
     begins="{nodes} lost contact",
     ends="{nodes} took part again",
     advice=(
@@ -33,7 +35,7 @@ RULE = Rule(
             "in both directions: firewall rules, routes, a switch.",
             ON_HOST + "nft list ruleset; ip route",
         ),
-        Step("Do not restart {nodes}.", "A member that runs catches up by itself."),
+        Step("Do not restart {nodes}.", "A running member catches up on its own."),
     ),
     review=(
         Step(

@@ -16,7 +16,7 @@ RULE = cannot_run(
     advice=(
         Step(
             "Check the dates and addresses in the peer certificate of {node}, and its clock.",
-            "Do the same on {peers}: the one that is rejected can be theirs.",
+            "Do the same on {peers}: the rejected certificate may be theirs.",
             _SHOW,
         ),
         Step(

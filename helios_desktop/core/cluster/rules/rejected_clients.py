@@ -13,7 +13,7 @@ RULE = Rule(
     resolved="{nodes} rejected an expired certificate from {detail}",
     why="a client or a peer cannot connect with a certificate that has expired",
     begins="A connection was rejected",
-    ends="No more were rejected",
+    ends="Connections were no longer rejected",
     advice=(
         Step(
             "Renew the certificate of the program that connects from there, and restart it.",

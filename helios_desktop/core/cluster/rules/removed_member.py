@@ -13,7 +13,7 @@ RULE = cannot_run(
     advice=(
         Step(
             "Check whether {node} should be a member.",
-            "If not, only disable its service. If it is listed as unstarted, skip adding it.",
+            "If not, just disable its service. If it is listed as unstarted, skip adding it.",
             _LIST,
         ),
         BACK_UP,

@@ -1,4 +1,4 @@
-"""Members are restarted one after the other, at most 2 min apart, as in an upgrade."""
+"""Members are restarted one at a time, at most 2 min apart, as in an upgrade."""
 
 from collections import Counter
 from collections.abc import Iterator
@@ -48,7 +48,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         series.append(earlier)
     nodes = tuple(sorted({one.node for one in series}))
     if len(nodes) > 1:
-        text = "One member after the other is restarted, which looks like maintenance."
+        text = "The members are restarted one at a time, which looks like maintenance."
         level = Health.DEGRADED if lost else Health.HEALTHY
         yield Finding(nodes=nodes, text=text, level=level, since_ns=series[-1].after_ns)
 
@@ -77,7 +77,7 @@ RULE = Rule(
     rank=11,
     label="Rolling restart",
     active="rolling restart of {nodes}",
-    resolved="{nodes} {was} restarted one after the other",
+    resolved="{nodes} {was} restarted one at a time",
     why="only one member at a time is down, as in an upgrade",
     begins="The first member went down",
     ends="The last one was back",

@@ -44,7 +44,7 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
     p99_ms = max(_p99_ms(writes) for _one, writes in slow)
     # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
     p99, recommended = f"up to {latency_text(two_digits(p99_ms))}", latency_text(slow[0][1].recommended_ms)
-    text = f"The disk of {node} is slow: p99 {name} {p99}, recommended is less than {recommended}."
+    text = f"The disk of {node} is slow: p99 {name} {p99}; it should be below {recommended}."
     within = age_text(found[-1][0].at_ns - start_ns([found[0][0]]))
     clue = Clue(
         kind=f"slow_disk:{name}",
@@ -129,7 +129,9 @@ RULE = Rule(
         ),
     ),
     review=(
-        Step("Check what else ran on that host,", "such as a backup.", ON_HOST + "journalctl {period}"),
+        Step(
+            "Check what else was running on the affected machine,", "such as a backup.", ON_HOST + "journalctl {period}"
+        ),
         Step(
             "Check the load on its disk.",
             "It needs a fast disk of its own, if possible an SSD.",

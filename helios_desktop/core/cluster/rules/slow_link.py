@@ -41,7 +41,7 @@ RULE = Rule(
     advice=(
         Step(
             "Measure the delay and the packet loss between {nodes}.",
-            "Run this on the machine at the other end from {host}.",
+            "Run this on the machine at the other end of the link from {host}.",
             "ping -c 50 -i 0.2 {host}",
         ),
         Step("Look for errors and dropped packets on their network interfaces.", command=ON_HOST + "ip -s link"),

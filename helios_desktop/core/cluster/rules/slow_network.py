@@ -40,11 +40,11 @@ RULE = Rule(
     begins="The delays began",
     ends="The delays ended",
     advice=(
-        Step("Check the network between {ends}.", "Heartbeats came too late.", "ping -c 20 {host}"),
+        Step("Check the network between {ends}.", "Heartbeats arrived too late.", "ping -c 20 {host}"),
         Step("Check the disk{pl} of {nodes}.", "A slow disk delays responses as well.", ON_HOST + "iostat -x 1 5"),
     ),
     review=(
-        Step("Check what loaded the network between {ends} at {at}.", command=ON_HOST + "journalctl {period}"),
+        Step("Check what was loading the network between {ends} at {at}.", command=ON_HOST + "journalctl {period}"),
         Step("Compare the round trip now with the heartbeat interval.", command="ping -c 20 {host}"),
     ),
     graphs=("latency", "round_trip"),

@@ -30,7 +30,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for node in found.nodes:
         if _applies_late(facts, node, found.since_ns if incident is None else incident.since_ns):
             shown, report = (
-                f"{node} applies committed entries late. That needs no network.",
+                f"{node} applies committed entries late. That does not involve the network.",
                 evidence.valid[node].report,
             )
             clues.append(Clue(kind="slow_replication:disk", node=node, text=shown, message=report.last_report))
@@ -58,8 +58,8 @@ RULE = Rule(
     reads="the round trips of the leader's requests",
     rank=39,
     label="Slow",
-    active="replication is slow at {nodes} ({detail})",
-    resolved="replication was slow at {nodes}{duration} ({detail})",
+    active="replication is slow on {nodes} ({detail})",
+    resolved="replication was slow on {nodes}{duration} ({detail})",
     why="messages to and from {who} take too long, and the cause is {detail}",
     begins="Round trips became slow",
     ends="New round trips were fast again",
@@ -71,7 +71,7 @@ RULE = Rule(
     ),
     review=(
         Step(
-            "Check what loaded the disk or the network of {host} at {at},",
+            "Check what was loading the disk or the network of {host} at {at},",
             "such as a backup.",
             ON_HOST + "journalctl {period}",
         ),

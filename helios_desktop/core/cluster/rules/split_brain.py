@@ -67,7 +67,7 @@ RULE = Rule(
     begins="A second leader appeared",
     ends="Only one was left",
     advice=(
-        Step("Stop all writes by clients.", "They may be lost."),
+        Step("Stop all client writes.", "They may be lost."),
         Step(
             "Back up the data of all members",
             "before you restart anything.",
@@ -82,7 +82,7 @@ RULE = Rule(
     review=(
         Step(
             "Back up the data of all members,",
-            "also of those that were stopped. Writes may exist only there.",
+            "including those that were stopped. Writes may exist only there.",
             "{etcdctl} --endpoints=MEMBER snapshot save MEMBER.db",
         ),
         Step(

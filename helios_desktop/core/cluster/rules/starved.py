@@ -1,4 +1,4 @@
-"""A member responds 125 ms late even to requests that need no disk, so it probably gets too little processor time."""
+"""A member responds 125 ms late even to requests that need no disk, so it probably gets too little CPU time."""
 
 from collections.abc import Iterator
 
@@ -35,31 +35,31 @@ RULE = Rule(
     label="Starved",
     active="{nodes} {is} {probably}starved of CPU",
     resolved="{nodes} {was} {probably}starved of CPU{duration}",
-    why="{who} {probably}get{s} too little processor time, and {is} late even without using the disk",
+    why="{who} {probably}get{s} too little CPU time, and {is} late even without using the disk",
     begins="The delays began",
     ends="The delays ended",
     advice=(
         Step(
-            "Check the load of {host},",
-            "and whether it swaps, or its hypervisor takes time away.",
+            "Check the load on {host},",
+            "and whether it is swapping or has CPU steal time.",
             ON_HOST + "vmstat 1 5",
         ),
         Step(
-            "Check whether a CPU limit throttles {nodes}.",
-            "In a container, look at nr_throttled.",
+            "Check whether a CPU limit is throttling {nodes}.",
+            "In a container, check nr_throttled.",
             ON_HOST + "cat /sys/fs/cgroup/cpu.stat",
         ),
         Step(
-            "If {node} is leader, transfer leadership meanwhile.",
+            "If {node} is leader, transfer leadership in the meantime.",
             "Each write waits for the leader.",
             "{etcdctl} --endpoints={endpoint} move-leader {other_id}",
         ),
     ),
     review=(
-        Step("Check what else ran on that host.", command=ON_HOST + "journalctl {period}"),
+        Step("Check what else was running on the affected machine.", command=ON_HOST + "journalctl {period}"),
         Step(
             "Check whether a CPU limit throttled {nodes}.",
-            "In a container, look at nr_throttled.",
+            "In a container, check nr_throttled.",
             ON_HOST + "cat /sys/fs/cgroup/cpu.stat",
         ),
     ),

@@ -61,7 +61,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if change.node in facts.members and not facts.evidence.has_joined(change.node, facts.now_ns - change.after_ns):
             text = f"{change.node} was restarted."
             restart = observers[change.node].report.restart if change.node in observers else None
-            shown = f"{change.node} has a new process. Its uptime began again."
+            shown = f"{change.node} has a new process. Its uptime was reset."
             clue = Clue(
                 kind="stopped:note", node=change.node, text=shown, message=restart.observation if restart else None
             )
@@ -90,7 +90,7 @@ RULE = Rule(
     label="Stopped",
     active="{nodes} {is} {probably}stopped",
     resolved="{nodes} {was} {probably}stopped{duration}",
-    why="the process{es} of {who} {probably}ended",
+    why="the process{es} of {who} {probably}terminated",
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
     advice=(
@@ -105,7 +105,7 @@ RULE = Rule(
             command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
         ),
     ),
-    doubt="If the process runs, a firewall rejects its connections.",
+    doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         Step(
             "Read the last lines of its log around {at},",

@@ -27,12 +27,12 @@ RULE = Rule(
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
     advice=(
-        Step("Check that {nodes} and the machine run.", command="ping -c 3 {host}"),
-        Step("If they do, check the network to {peers},", "in both directions."),
+        Step("Check that {nodes} and the machine are running.", command="ping -c 3 {host}"),
+        Step("If they are, check the network to {peers},", "in both directions."),
     ),
     review=(
         Step(
-            "Check whether the machine ran at {at},",
+            "Check whether the machine was up at {at},",
             "and whether it lost its network.",
             ON_HOST + "journalctl {period}",
         ),

@@ -13,7 +13,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         node = (
             facts.leadership.leader if facts.leadership.leader in verdict.blocked else min(verdict.blocked, default="")
         )
-        text = f"{node} {verdict.blocked[node]}." if node else "The cluster applies no write."
+        text = f"{node} {verdict.blocked[node]}." if node else "The cluster is not applying any writes."
         yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
 
 
@@ -27,7 +27,7 @@ RULE = Rule(
     label="Blocked",
     active="writes are stopped",
     resolved="the leader committed nothing",
-    why="the cluster applies no entry despite a leader, and no cause was found",
+    why="the cluster applies no entries although it has a leader, and no cause was found",
     begins="",
     ends="",
     advice=(

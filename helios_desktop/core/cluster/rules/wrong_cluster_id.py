@@ -11,10 +11,12 @@ RULE = cannot_run(
     advice=(
         Step(
             "Find out which members have the data that you need.",
-            "A restore or a start as a new cluster changes the ID. Go on only if the others have your keys.",
+            "A restore or a start as a new cluster changes the ID. Continue only if the others have your keys.",
             "{etcdctl} endpoint status -w table",
         ),
         *REPLACE,
     ),
-    review=Step("Check that {node} is set to --initial-cluster-state=existing,", "so that it never begins a cluster."),
+    review=Step(
+        "Check that {node} is set to --initial-cluster-state=existing,", "so that it never starts a new cluster."
+    ),
 )

@@ -121,5 +121,5 @@ def _remarks(log: MemberLog, reference: MemberLog) -> Iterator[str]:
     if log.slack_ns >= 5 * _PROMPT_NS:
         yield (
             f"The clock of {log.name} or that of {reference.name} drifted or was set. "
-            f"Times can be wrong by {duration_text(log.slack_ns)}."
+            f"Times may be off by {duration_text(log.slack_ns)}."
         )

@@ -56,7 +56,7 @@ def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFau
             is_silent = woke_ns is not None and due_ns < woke_ns <= stay.until_ns and stay.since_ns < began_ns
             is_voter = stay.member in past.config(stay.member, began_ns).voters
             if woke_ns and is_silent and is_voter and not known.overlap(log.name, began_ns, woke_ns):
-                text = f"{log.name} logged nothing while it had no contact, and then went on without a restart."
+                text = f"{log.name} logged nothing while it had no contact, and then continued without a restart."
                 others = [other.left for other in one.old.last_stays if other.left and other is not stay]
                 evidence = [*filter(None, [stay.left]), *others[:1]] or [stay.first]
                 faults.append(_loss("frozen", log.name, (began_ns, woke_ns), text, evidence, is_probable=True))
@@ -87,7 +87,9 @@ def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault
             text = f"{log.name} sent no heartbeat and logged nothing for {pause}."
             yield _loss("frozen", log.name, (since_ns, until_ns), text, [entry], is_probable=is_probable)
         elif late_ns >= _HUNG_NS:
-            text = f"{log.name} ran, but sent no heartbeat for {pause}. It does that while it waits for its disk."
+            text = (
+                f"{log.name} was running, but sent no heartbeat for {pause}. It does that while it waits for its disk."
+            )
             yield LoggedFault("disk_hangs", (log.name,), since_ns, until_ns, text, (entry.line,), is_probable=True)
 
 
@@ -237,7 +239,7 @@ def _unanswered(
     is_running = own is not None and _runs(own, since_ns, last_ns - PROBE_NS // 2)
     woke_ns = (own and own.log.next_written_ns(since_ns - PROBE_NS)) or 0
     if is_running and woke_ns > max(since_ns, last_ns - PROBE_NS // 2):
-        text = f"{name} did not respond to its peers and logged nothing, and then went on without a restart."
+        text = f"{name} did not respond to its peers and logged nothing, and then continued without a restart."
         return _noticed_late(
             _loss("frozen", name, (since_ns, min(woke_ns, until_ns)), text, evidence, is_probable=True)
         )
@@ -245,7 +247,7 @@ def _unanswered(
     is_reached = any(_runs(past.timelines[one], since_ns, since_ns + FIRST_PROBE_NS) for one in content)
     if is_running or (is_reached and len(observers) == 1):
         names = tuple(sorted({name, *map(past.name, observers)}))
-        text = f"{past.name(observer)} gets no response from {name}, although both run."
+        text = f"{past.name(observer)} gets no response from {name}, although both are running."
         fault = _loss("broken_link", name, span, text, evidence, is_probable=True)
         return _noticed_late(replace(fault, members=names, is_lost=False))
     stays = [past.timelines[one].stay_at(entry.at_ns) for one, entry in series]
@@ -253,7 +255,7 @@ def _unanswered(
     if not led or any(stay.leader == peer for stay in led):
         return None  # it can be the observer that is cut off, or just this link
     is_probable = len(observers) == 1 and not any(stay.leader == stay.member for stay in led)
-    text = f"{name} does not respond to {names_text([*map(past.name, observers)])}. No log of its own shows why."
+    text = f"{name} does not respond to {names_text([*map(past.name, observers)])}. No log from it shows why."
     fault = _loss("unreachable", name, span, text, evidence, is_probable=is_probable)
     index = bisect_right(falls, since_ns)
     if index and since_ns - falls[index - 1] < FIRST_PROBE_NS:

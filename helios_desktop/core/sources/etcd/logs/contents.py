@@ -101,7 +101,7 @@ def _without_folder(history: LogHistory, folder: str) -> LogHistory:
 
 def _file_remarks(files: Sequence[LogFile]) -> Iterator[str]:
     logs = {file.name for file in files if file.total}
-    yield f"Read {plural(sum(file.total for file in files), 'line')} of etcd from {plural(len(logs), 'file')}."
+    yield f"Read {plural(sum(file.total for file in files), 'log line')} from {plural(len(logs), 'file')}."
     if unreadable := sum(file.unreadable for file in files):
         yield f"{plural(unreadable, 'line')} could not be read."
     remarks = [
@@ -119,7 +119,7 @@ def _file_remarks(files: Sequence[LogFile]) -> Iterator[str]:
 
 def _missing_members(history: LogHistory) -> Iterator[str]:
     if names := [member.name for member in history.members if not member.covered]:
-        yield f"There is no log of {members_text(names)}. With the logs of all members, more causes can be named."
+        yield f"There is no log of {members_text(names)}. Add the logs of all members to identify more causes."
 
 
 def _other_cluster(history: LogHistory) -> str:

@@ -55,7 +55,7 @@ def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Ite
         since_ns, until_ns = series[0].line.first_ns, _until_ns(timeline, series[-1])
         if not any(known.overlap(one, since_ns, until_ns) for one in (name, *(peers or [""]))):
             detail = members_text(peers) if peers else "a peer"
-            text = f"{name} has another cluster ID than {detail}, so they ignore each other's messages."
+            text = f"{name} has a different cluster ID from {detail}, so they ignore each other's messages."
             yield LoggedFault("cluster_ids_differ", (name,), since_ns, until_ns, text, (series[0].line,), detail=detail)
 
 
@@ -135,7 +135,7 @@ def _unreached(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
                 and not any(known.overlap(one, since_ns - PROBE_NS, last_ns) for one in (name, timeline.log.name))
                 and not any(map(_has_no_leader, timeline.log.between(since_ns - PROBE_NS, last_ns)))
             ):
-                text = f"{timeline.log.name} cannot reach {name}. No log shows since when."
+                text = f"{timeline.log.name} cannot reach {name}. The logs do not show since when."
                 until_ns = past.next_sign_of_life(peer, last_ns) or _until_ns(last_timeline, last)
                 lines = (first.line, last.line)
                 yield LoggedFault(
@@ -159,7 +159,7 @@ def _not_joined(timeline: Timeline) -> Iterator[LoggedFault]:
         joined_ns = next((one.at_ns for one in later if one.says is Says.PUBLISHED), _until_ns(timeline, last))
         # One that joins in the end may just have waited for a large snapshot.
         if last.line.last_ns - first.line.first_ns >= (10 * NS if joined_ns is None else 10 * _PAUSE_NS):
-            text = f"{name} runs, but has not joined the cluster since its start, and serves no clients."
+            text = f"{name} is running, but has not joined the cluster since it started, and serves no clients."
             lines = (first.line, last.line)
             yield LoggedFault(
                 "not_ready",

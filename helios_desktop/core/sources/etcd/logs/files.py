@@ -50,7 +50,7 @@ _DECOMPRESSORS: Final[dict[bytes, Callable[[Any], Any]]] = {
     b"BZh": bz2.open,
 }
 _NOT_READABLE: Final = {
-    b"LPKSHHRH": "It is a binary file of the journal. Convert it with journalctl --file.",
+    b"LPKSHHRH": "It is a binary journal file. Convert it with journalctl --file.",
     b"\x28\xb5\x2f\xfd": "It is compressed with zstd. Unpack it first.",
     b"SQLite format 3\0": "It is a recording or another database.",
 }
@@ -274,7 +274,10 @@ class _Reading:
                     with inner:
                         self._read(inner_name, _Stream(inner, self._count_unpacked), depth)
                 else:
-                    self._skip(inner_name, "It is encrypted, damaged or compressed in a rare way. Unpack it first.")
+                    self._skip(
+                        inner_name,
+                        "It is encrypted, damaged or compressed with an unsupported method. Unpack it first.",
+                    )
 
     def _add(self, files: list[LogFile]) -> None:
         self.files += files

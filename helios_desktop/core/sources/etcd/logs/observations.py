@@ -204,7 +204,7 @@ def _outage_fault(
     lines = () if logged.is_refused else writers.first_without_leader(logged.began_ns[0], ended_ns)
     fault = LoggedFault("no_leader", (), since_ns, until_ns, "The cluster has no leader.", lines)
     if logged.is_refused:
-        fault = replace(fault, cause="writes_stopped", text="An alarm refuses writes.")
+        fault = replace(fault, cause="writes_stopped", text="An alarm blocks writes.")
     elif not _is_long(outage) and since_ns in elections:
         fault = replace(elections[since_ns], until_ns=until_ns)
     elif not logged.is_proved:

@@ -42,9 +42,9 @@ _NO_YEAR: Final = (
     "Its lines have no year and no time zone, so they are read as UTC of the last twelve months. "
     "For exact times, export it with journalctl -o short-iso-precise."
 )
-_PAGED: Final = "A pager has cut off its lines, so causes can be missing. With journalctl, use --no-pager and --all."
+_PAGED: Final = "A pager has cut off its lines, so causes may be missing. With journalctl, use --no-pager and --all."
 _ALL_DAMAGED: Final = "Its lines are cut off or have another format. With journalctl, use --no-pager and --all."
-_WHOLE_SECONDS: Final = "Its elections have only whole seconds, so they can have been up to a second later."
+_WHOLE_SECONDS: Final = "Its elections have only whole seconds, so they may have happened up to a second later."
 
 _decode: Final = msgspec.json.Decoder(dict[str, Any]).decode
 _POD: Final = re.compile(r"(?:^|/)[a-z0-9-]+_([a-z0-9.-]+)_[0-9a-f-]{32,36}/[^/]+/\d+\.log[^/]*$")

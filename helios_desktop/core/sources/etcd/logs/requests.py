@@ -89,7 +89,7 @@ def request_remarks(members: Sequence[MemberLines]) -> Iterator[str]:
     if longest_ns >= NS:
         yield f"The slowest request in the logs took {duration_text(longest_ns)}, on {name}."
     if count := sum(line.count for member in members for line in _rejections(member)):
-        yield f"The logs show {count_text(count, 'failed TLS handshake')}. A check of the port looks like one, too."
+        yield f"The logs show {count_text(count, 'failed TLS handshake')}. A port probe looks the same."
 
 
 def _waits(member: MemberLines) -> Iterator[LogLine]:
@@ -123,7 +123,7 @@ def _waiting_fault(member: MemberLines, burst: Lines, lost: FaultTimes, *, is_al
     took = duration_text(max(time_taken_ns(worst), _SLOW_NS))
     since_ns, until_ns = min(map(start_of_ns, burst)), burst[-1].last_ns
     if not failed:
-        text = f"Requests to {name} wait for up to {took}. No line shows why."
+        text = f"Requests to {name} wait for up to {took}. The log does not show why."
         return member.fault("slow_requests", burst, text, worst=worst, pause_ns=_LONG_NS, detail=f"up to {took}")
     cause, text = "failed_requests", f"Requests to {name} fail after up to {took}."
     meanwhile = lines_between(member.lines, since_ns, until_ns + NS)
@@ -133,7 +133,7 @@ def _waiting_fault(member: MemberLines, burst: Lines, lost: FaultTimes, *, is_al
     elif unsent and not lost.overlap("", since_ns, until_ns):
         cause, text, worst = "lost_packets", f"{text} Its connections to its peers take no more data.", unsent[0]
     else:
-        text += " No line shows why."
+        text += " The log does not show why."
     is_probable = cause != "failed_requests"
     return member.fault(cause, burst, text, worst=worst, pause_ns=_LONG_NS, is_probable=is_probable)
 

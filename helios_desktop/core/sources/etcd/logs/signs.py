@@ -304,7 +304,7 @@ def _slow_writes(member: MemberLines) -> Iterator[LoggedFault]:
         ):
             worst = max(burst, key=time_taken_ns)
             took = duration_text(time_taken_ns(worst))
-            text = f"{member.name} needs most of its time for slow writes, of up to {took}."
+            text = f"{member.name} spends most of its time on slow writes, of up to {took}."
             # A write that returns little has little to do, so it has waited for the disk.
             costly_ns = sum(time_taken_ns(line) for line in burst if _number(line, "response size") >= _COSTLY_BYTES)
             cause = "overload" if 2 * costly_ns > sum(map(time_taken_ns, burst)) else "slow_disk"

@@ -37,13 +37,13 @@ _FATAL_REASONS: Final = tuple(
                 "permission denied|not permitted|read-only file|too many open files|allocate memory|locked|timeout"
                 "|input/output error"
             ),
-            "fails while it starts",
+            "fails during startup",
         ),
         ("removed_member", "permanently removed from the cluster", "was removed from the cluster"),
         (
             "emptied_folder",
             r"tocommit\(\d+\) is out of range|has already been bootstrapped",
-            "lacks data that it had before",
+            "is missing data that it had before",
         ),
         (
             "damaged_wal",
@@ -65,15 +65,15 @@ _FATAL_REASONS: Final = tuple(
             ),
             "cannot read its database",
         ),
-        ("does_not_start", "", "fails while it starts"),
+        ("does_not_start", "", "fails during startup"),
     )
 )
 _WAITING_REASONS: Final = (
-    ("wrong_cluster_id", re.compile("cluster ID mismatch"), "has another cluster ID than its peers"),
+    ("wrong_cluster_id", re.compile("cluster ID mismatch"), "has a different cluster ID from its peers"),
     (
         "rejected_certificate",
         re.compile(r"x509: [a-zA-Z ]*[a-z]|tls: [a-z ]*certificate[a-z ]*"),
-        "fails at TLS with its peers",
+        "fails the TLS handshake with its peers",
     ),
 )
 

@@ -25,14 +25,16 @@ _RECONNECT_NS: Final = NS // 2
 class ProcessEnd(Enum):
     """How a process ended. The value is the sentence about it."""
 
-    SHUT_DOWN = "{name} was shut down in an orderly way."
+    SHUT_DOWN = "{name} was shut down cleanly."
     SIGNALLED = "{name} was shut down by a signal, such as SIGTERM."
     REMOVED = "{name} shut down because it was removed from the cluster."
     CRASHED = "{name} crashed with an error in its log."
     KILLED = "{name} was killed or crashed: its connections were closed, and its log has no shutdown."
-    MACHINE_LOST = "{name} ended without a shutdown, and its connections stayed open. Its machine was probably lost."
+    MACHINE_LOST = (
+        "{name} stopped without logging a shutdown, and its connections stayed open. Its machine was probably lost."
+    )
     UNNOTICED = "{name} was started again, and its log has no shutdown. It was killed, or its machine was lost."
-    CLOSED = "{name} closed its connections in an orderly way, as in a shutdown."
+    CLOSED = "{name} closed its connections cleanly, as in a shutdown."
     CUT = "The connections of {name} were closed abruptly, as when a process is killed."
     REFUSING = "{name} refused the connections of its peers."
 

@@ -92,7 +92,7 @@ def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     for row in in_series(stops.all, _is_rolling):
         counts = Counter(past.name(stop.member) for stop in row)
         if len(counts) > 1 and max(counts.values()) < _CRASH_LOOP_RESTARTS:
-            text = "One member after the other was shut down and started again, which looks like maintenance."
+            text = "The members were shut down and started again one at a time, which looks like maintenance."
             lines = tuple(stop.evidence[0].line for stop in row[:5])
             yield LoggedFault("rolling_restart", tuple(sorted(counts)), row[0].since_ns, row[-1].until_ns, text, lines)
 
