@@ -32,7 +32,7 @@ _MAX_ADDRESSES: Final = 1_000
 """More than any cluster has. A manipulated recording can contain millions."""
 
 _NOTES: Final = "To keep notes that you add, save it as a new recording."
-_EARLIER: Final = f"Recorded by an earlier version, and shown with the present rules. {_NOTES}"
+_EARLIER: Final = f"Recorded by an earlier version, and shown with the current rules. {_NOTES}"
 _LATER: Final = f"Recorded by a later version: update Helios Desktop to see all that it found. {_NOTES}"
 
 

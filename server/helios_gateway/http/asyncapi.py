@@ -41,7 +41,7 @@ CLOSE_CODES: Final[Mapping[int, str]] = {
     NODE_REMOVED: "the node was removed from the cluster: choose another",
     TOO_SLOW: "the client could not keep up, and messages were dropped: reconnect, and subscribe to fewer topics",
     NO_PONG: "no pong in time: reconnect",
-    UPDATE_NEEDED: "the client is an earlier Helios Desktop than the recorder: update it",
+    UPDATE_NEEDED: "the client is older than the recorder: update Helios Desktop",
     TOO_MANY: "rate limit exceeded: send fewer messages",
 }
 """Meaning of each close code, and what the client should do."""

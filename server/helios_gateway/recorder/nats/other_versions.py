@@ -58,7 +58,7 @@ class OtherVersions:
 def _advice(folds: list[int]) -> str:
     if not folds:
         return ""
-    effect = "so each observes alone, and an alert can come twice"
+    effect = "so each runs standalone, and an alert may be sent twice"
     if max(folds) > FOLD_VERSION:
         return f"Another recorder has a later version, {effect}. Update this one, which has {program_version()}."
     return f"Another recorder has an earlier version, {effect}. Update it to {program_version()}."
