@@ -20,6 +20,7 @@ import asyncio
 import logging
 import random
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
+from contextlib import suppress
 from itertools import islice
 from pathlib import Path
 from typing import Any, Final
@@ -432,6 +433,8 @@ class Monitor:
                 state, series = restore(checkpoint.state), restore_series((checkpoint.samples,))
             else:
                 state, series = restore_foreign(checkpoint.state), SeriesStore()
+                with suppress(SamplesError):  # if their format has changed, the graphs begin now
+                    series = restore_series((checkpoint.samples,))
         except (CheckpointError, SamplesError) as error:
             _log.error("the recorder's checkpoint is invalid: %s", error)
             return False
