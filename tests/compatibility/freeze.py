@@ -1,0 +1,147 @@
+"""Adds the fixtures of a release: `python -m tests.compatibility.freeze`. Those of earlier ones never change."""
+
+import json
+import lzma
+import re
+import sys
+import tomllib
+from collections.abc import Iterable, Mapping
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.config.setting_schema import sections_of
+from helios_desktop.core.config.settings import Settings
+from helios_desktop.core.journal.files import new_recording, opened
+from helios_desktop.core.journal.writer import Writer
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.recordings.importing import import_logs, write_run
+from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.recordings.state_at import state_then
+from helios_desktop.core.system.version import program_version
+from helios_gateway.accounts.account_database import AccountDatabase
+from helios_gateway.accounts.accounts import AccountRole, Passwords
+from helios_gateway.config.schema import Config
+from tests.compatibility.interface import describe_api, describe_json, printed
+from tests.core.cluster.scene import captured
+from tests.tools.lab.replay import RECORDINGS, read_run
+
+ROOT: Final = Path(__file__).parents[2]
+RELEASES: Final = ROOT / "tests" / "fixtures" / "releases"
+PASSWORD: Final = "only for this fixture"
+_CLUSTER: Final = SavedCluster(
+    id="orders",
+    name="Orders",
+    addresses=("ssh://root@cp1", "etcds://10.0.0.2:2379"),
+    username="ops",
+    environment="PROD",
+    colour="#c00000",
+    ca_file="ca.crt",
+    cert_file="client.crt",
+    key_file="client.key",
+    tls_server_name="etcd.example.com",
+    insecure_skip_tls_verify=True,
+    metrics_port=2381,
+    jump_host="bastion",
+    allows_plain_text=True,
+    topics=frozenset({Topic.STATUS}),
+    opaque_token_life_s=60.0,
+    login_path="/api/auth/login",
+)
+
+
+def project_version() -> str:
+    """Return the version in `pyproject.toml`, the only place that has it."""
+    return str(tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["project"]["version"])
+
+
+def plain_facts(recording: Path) -> dict[str, object]:
+    """Return what no change of a rule can change, near the start and at the end."""
+    with opened(recording) as reader:
+        first_ns, last_ns = reader.span_ns() or (0, 0)
+        states = [state_then(reader, at_ns) for at_ns in (first_ns + 5 * NS, last_ns)]
+        return {
+            "observations": reader.extent().observations,
+            "members": [list(state.members) for state in states],
+            "terms": [state.term for state in states],
+        }
+
+
+def _write_recording(path: Path, observations: Iterable[Observation]) -> None:
+    with new_recording(path) as new:
+        end = write_run(Writer(new.connection), {"cluster": path.stem}, observations, lambda _count: None)
+        new.finish(program_version(), end.state.now_ns)
+
+
+def _write_recordings(folder: Path) -> list[Path]:
+    """Each has a leader that stops, except for the demo, which is there for its many types of events."""
+    etcd, tests = read_run(RECORDINGS / "power-off-leader.json.xz"), ROOT / "tests"
+    _write_recording(folder / "etcd.helios", etcd.product)
+    # A part begins with a checkpoint, which later versions cannot simply restore.
+    creator, since_ns = Creator(program_version(), etcd.truth.zero_ns), etcd.truth.zero_ns - 8 * NS
+    save(folder / "etcd.helios", folder / "etcd-part.helios", creator, since_ns=since_ns)
+    capture = tests / "fixtures" / "captures" / "leader_stopped_election_upstream_wiring.jsonl"
+    _write_recording(folder / "helios.helios", captured(capture))
+    logs = tests / "core" / "sources" / "etcd" / "logs" / "real" / "paused-leader.tar.xz"
+    import_logs([logs], folder / "logs.helios", lambda _done, _total: None)
+    demo = ("--demo", "--seed", "1", "--random-faults", "--speed", "30", "--for", "6")
+    printed("record", *demo, "--out", str(folder / "demo.helios"))
+    return sorted(folder.glob("*.helios"))
+
+
+def _every_setting(root: type[Struct]) -> str:
+    lines: list[str] = []
+    for section in sections_of(root):
+        lines += (f"[{section.name}]", *(line for setting in section.settings for line in setting.as_lines()))
+    return "\n".join(lines) + "\n"
+
+
+def _documented_api() -> dict[str, str]:
+    """Leave out the attributes that the docs do not name: they are not public."""
+    lines = (ROOT / "docs" / "reference" / "python.md").read_text("utf-8").splitlines()
+    named = [set(re.findall(r"\w+", " ".join(re.findall(r"`([^`]+)`", line)))) for line in lines]
+
+    def is_public(path: str) -> bool:
+        owner, _dot, attribute = path.partition("(")[0].partition(".")
+        return not attribute.islower() or any({owner, attribute} <= words for words in named)
+
+    return {path: kind for path, kind in sorted(describe_api().items()) if is_public(path)}
+
+
+def freeze(target: Path) -> None:
+    """Write the fixtures into a new folder."""
+    with TemporaryDirectory() as name:
+        scratch = Path(name)
+        recordings = _write_recordings(scratch)
+        with closing(AccountDatabase(scratch / "accounts.sqlite")) as accounts:
+            accounts.add("ops", Passwords().hash(PASSWORD), AccountRole.ADMIN)
+        clusters = SavedClusters(scratch)
+        clusters.save(_CLUSTER)
+        promised: dict[str, Mapping[str, object]] = {
+            "recordings": {path.name: plain_facts(path) for path in recordings},
+            "json": describe_json(recordings),
+            "api": _documented_api(),
+        }
+        target.mkdir(parents=True)
+        for path in (*recordings, accounts.path):
+            (target / f"{path.name}.xz").write_bytes(lzma.compress(path.read_bytes()))
+        (target / clusters.path.name).write_bytes(clusters.path.read_bytes())
+    (target / "settings.toml").write_text(_every_setting(Settings), "utf-8")
+    (target / "gateway.toml").write_text(_every_setting(Config), "utf-8")
+    for topic, entries in promised.items():
+        lines = ",\n".join(f"{json.dumps(key)}: {json.dumps(value)}" for key, value in entries.items())
+        (target / f"{topic}.json").write_text(f"{{\n{lines}\n}}\n", "utf-8")
+
+
+if __name__ == "__main__":
+    if program_version() != project_version():
+        sys.exit(f"Version {program_version()} is installed, not {project_version()}. Install the project again.")
+    if (RELEASES / project_version()).exists():
+        sys.exit(f"Version {project_version()} has its fixtures. Raise the version in pyproject.toml first.")
+    freeze(RELEASES / project_version())

@@ -1,0 +1,105 @@
+"""What each release has written, printed and offered stays usable. If a test fails, change the program."""
+
+import json
+import lzma
+import shutil
+import sqlite3
+import tomllib
+from contextlib import closing
+from pathlib import Path
+from typing import Any
+
+import msgspec
+import pytest
+
+from helios_desktop import api
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.recordings.opening import Opener
+from helios_gateway.accounts.account_database import AccountDatabase
+from helios_gateway.accounts.accounts import AccountRole, Passwords
+from helios_gateway.config.reading import read_config
+from tests.compatibility.freeze import PASSWORD, RELEASES, ROOT, plain_facts, project_version
+from tests.compatibility.interface import broken_keys, broken_names, describe_api, describe_json
+
+
+@pytest.fixture(params=sorted(RELEASES.iterdir()), ids=lambda folder: folder.name)
+def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """An unpacked copy of the fixtures of one release."""
+    for variable in ("XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME"):
+        monkeypatch.setenv(variable, str(tmp_path / "home"))
+    for path in request.param.iterdir():
+        if path.suffix == ".xz":
+            (tmp_path / path.stem).write_bytes(lzma.decompress(path.read_bytes()))
+        else:
+            shutil.copyfile(path, tmp_path / path.name)
+    (tmp_path / "accounts.sqlite").chmod(0o600)
+    return tmp_path
+
+
+def promised(release: Path, topic: str) -> Any:
+    return json.loads((release / f"{topic}.json").read_text("utf-8"))
+
+
+def test_the_version_has_fixtures_and_a_heading_in_the_changelog() -> None:
+    assert (RELEASES / project_version()).is_dir(), "run: python -m tests.compatibility.freeze"
+    assert f"\n## {project_version()}" in (ROOT / "CHANGELOG.md").read_text("utf-8")
+
+
+@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios"])
+async def test_recordings_open_without_a_warning_and_have_their_incident(release: Path, name: str) -> None:
+    path = release / name
+    with closing(sqlite3.connect(path)) as connection, connection:
+        # As after the next change of a rule.
+        connection.execute("UPDATE run SET fold = min(fold, ?)", (FOLD_VERSION - 1,))
+        connection.execute("UPDATE checkpoint SET fold = min(fold, ?)", (FOLD_VERSION - 1,))
+    before = path.read_bytes()
+    replay, warning = await Opener(release).open(path, 0)
+    await replay.close()
+    assert not warning
+    assert "earlier version" in replay.remarks[-1]
+    assert plain_facts(replay.history) == promised(release, "recordings")[name]
+    assert api.read_recording(replay.history).incidents
+    assert path.read_bytes() == before
+
+
+def test_json_keys_stay(release: Path) -> None:
+    assert broken_keys(promised(release, "json"), describe_json(sorted(release.glob("*.helios")))) == []
+
+
+def test_python_api_stays(release: Path) -> None:
+    assert broken_names(promised(release, "api"), describe_api()) == []
+
+
+def test_settings_are_read(release: Path) -> None:
+    _settings, mistakes = SettingsFile(release).read()
+    assert not mistakes
+
+
+def test_saved_clusters_are_read(release: Path) -> None:
+    written = tomllib.loads((release / "profiles.toml").read_text("utf-8"))["profiles"]["orders"]
+    (cluster,) = SavedClusters(release).list()
+    read = json.loads(msgspec.json.encode(cluster))
+    assert {key: read.get(key) for key in written} == written
+
+
+def test_configuration_of_the_gateway_is_read(release: Path) -> None:
+    assert read_config(release / "gateway.toml", {}, {}).config.server.port == 8080
+
+
+def test_accounts_can_log_in(release: Path) -> None:
+    with closing(AccountDatabase(release / "accounts.sqlite")) as accounts:
+        (stored,) = accounts.list_accounts()
+    assert (stored.account.username, stored.account.role) == ("ops", AccountRole.ADMIN)
+    assert Passwords().is_correct(PASSWORD, stored.hash)
+
+
+def test_only_what_is_removed_or_changed_counts_as_broken() -> None:
+    before = {"a": ["object"], "a.n": ["number"], "a.o": ["object"], "a.o.t": ["text"]}
+    assert not broken_keys(before, {**before, "a.new": ["text"]})
+    assert not broken_keys(before, {"a": ["object"], "a.n": ["number"], "a.o": ["null"]})
+    assert len(broken_keys(before, {"a": ["object"], "a.n": ["text"]})) == 2
+    assert broken_keys(before, {}) == ["a is missing"]
+    assert not broken_names({"A": "class"}, {"A": "class", "B": "class"})
+    assert len(broken_names({"A": "class", "A.x": "int"}, {"A.x": "str"})) == 2
