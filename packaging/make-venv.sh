@@ -1,7 +1,7 @@
 #!/bin/sh
 # make-venv.sh PURPOSE FOLDER LOCK: adds to a virtual environment what it lacks for a purpose. Called by the Makefile.
-#   server  the app without Qt
-#   demo    the app; with Qt only if a window can be shown
+#   server  both programs without Qt
+#   demo    the app without the gateway's extras; with Qt only if a window can be shown
 #   test    all of LOCK, of which the app's packages are a part
 # Prints one message per problem; everything else goes to build/setup.log.
 set -eu
@@ -37,23 +37,25 @@ if ! same "$venv/.locked" "$locked"; then
     rm -rf "$venv"
     "$python" -m venv "$venv" >>"$log" 2>&1 || fail "Python cannot create a virtual environment: $(tail -n 1 "$log") (details in $log)"
     echo "$locked" >"$venv/.locked"
-    echo 0 >"$venv/.level"
 fi
 
-# Each level contains the lower ones.
-case $purpose-$qt in
-test-*) level=3 what="the app and the tools of the tests" ;;
-demo-qt) level=2 what="the app" lock=packaging/app.lock ;;
-*) level=1 what="the app without its window" lock=$venv/without-qt.lock ;;
-esac
-if [ "$(cat "$venv/.level")" -lt $level ]; then
-    echo "Installing $what into $venv (once) …"
-    [ $level != 1 ] || sed -f packaging/without-qt.sed packaging/app.lock >"$lock"
-    # The demo starts sooner if Python compiles only the modules that it imports.
-    [ "$purpose" = demo ] && compile=--no-compile || compile=--compile
-    pip_install $compile --require-hashes --requirement "$lock" \
+# The environment only grows: each purpose leaves its lock there when it is done.
+part=$venv/$purpose$qt.lock
+if [ ! -f "$part" ]; then
+    echo "Setting up $venv for make $purpose (once) …"
+    [ -n "$qt" ] && filter=/dev/null || filter=packaging/without-qt.sed
+    compile=--compile
+    case $purpose in
+    test) cat "$lock" ;;
+    server) sed -f $filter packaging/app.lock ;;
+    demo)
+        sed -f $filter -e '/^nats-py==/,/[^\\]$/d' -e '/^uvloop==/,/[^\\]$/d' packaging/app.lock
+        compile=--no-compile # it starts sooner if Python compiles only the modules that it imports
+        ;;
+    esac >"$part.new"
+    pip_install $compile --require-hashes --requirement "$part.new" \
         || fail "The locked packages could not be installed: $(grep -m 1 '^ERROR' "$log" || tail -n 1 "$log") (details in $log)"
-    echo $level >"$venv/.level"
+    mv "$part.new" "$part"
 fi
 
 described=$(cksum <pyproject.toml)
