@@ -182,7 +182,7 @@ async def _many(folder: Path, *, is_tiny: bool) -> list[Figure]:
         Figure(f"{count} etcd clusters: observations recorded", 100 * share, "% of those due", least=95),
         Figure(f"{count} etcd clusters: memory", memory_mib, "MiB", most=400),
         Figure(f"{count} etcd clusters: memory with full graphs", memory_mib + count * growth_mib, "MiB", most=400),
-        Figure("CPU of an etcd member for one gateway", member, "% of a core", most=0.5),
+        Figure("CPU of an etcd member for one recorder", member, "% of a core", most=0.5),
     ]
 
 
@@ -228,7 +228,7 @@ async def _isolation(folder: Path, *, is_tiny: bool) -> list[Figure]:
         await until(lambda: all(len(times) == count for times in arrived_s.values()))
     alone, troubled = (mean(times.values()) - fault_s for times in arrived_s.values())
     measure = "fault to alert, beside clusters that hang and flood"
-    return [Figure(measure, troubled, "s", most=1.2, peer=Peer("a calm gateway", alone))]
+    return [Figure(measure, troubled, "s", most=1.2, peer=Peer("a calm recorder", alone))]
 
 
 def measure_one(is_tiny: bool) -> list[Figure]:

@@ -39,7 +39,7 @@ from tests.tools.benchmarks.figure import Figure
 from tests.tools.truth.gateway import START_NS, STATUS_PERIOD_S, Gateway
 from tests.tools.truth.session import Monitor as VirtualMonitor
 
-SOURCES: Final = ("the Go gateway", "the demo gateway", "etcd")
+SOURCES: Final = ("the Go gateway", "the demo server", "etcd")
 HOURS: Final = 2
 """What is recorded, and then counted as part of a day."""
 WRITES_PER_S: Final = 2
