@@ -98,7 +98,7 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: orders, severity: warning}
             exp_annotations:
-              summary: "orders is not recorded."
+              summary: "orders is not being recorded."
               description: See the recorder's /readyz for the reason.
       - {eval_time: 360s, alertname: HeliosNotDelivering}
       - eval_time: 365s

@@ -77,7 +77,7 @@ def test_docs_use_standard_terms() -> None:
 
 
 def test_texts_for_users_contain_no_awkward_phrases() -> None:
-    found = []
+    found: list[str] = []
     for path in PRODUCT:
         if AWKWARD_PHRASES.search(source := path.read_text("utf-8")):
             nodes = list(ast.walk(ast.parse(source)))

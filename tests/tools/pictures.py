@@ -51,13 +51,18 @@ def follower() -> Story:
 # Simulated clusters. Each gets a folder, in which it may keep a journal.
 
 
-async def election(_folder: Path) -> Story:
+async def election(_folder: Path, recorder: Recorder | None = None) -> Story:
     """The leader was stopped half a minute ago, and another one leads."""
-    made = SimulatedStory()
+    made = SimulatedStory(recorder=recorder)
     await made.run(110)
     await made.fault(Stop(made.leader))
     await made.run(35)
     return made.story
+
+
+async def recorded(folder: Path) -> Story:
+    """The same, with its journal."""
+    return await election(folder, await _open_recorder(folder))
 
 
 async def recovered(folder: Path) -> Story:

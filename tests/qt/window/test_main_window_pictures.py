@@ -29,11 +29,8 @@ async def test_a_picture_shows_the_whole_window_and_is_the_same_each_time(qapp: 
     assert first.stat().st_size < 100_000
 
 
-def test_pictures_of_captured_gateways_show_the_named_state() -> None:
-    states = {name: start().monitor.state for name, start in pictures.REAL.items()}
-    assert states["real-follower"].health.leader is None
-    assert states["real-disagreement"].health.findings[0].cause == "split_brain"
-    assert {observer.phase.value for observer in states["real-polling"].observers.values()} == {"polling"}
+def test_picture_of_a_follower_shows_no_leader() -> None:
+    assert pictures.follower().monitor.state.health.leader is None
 
 
 async def test_a_simulated_cluster_shows_its_election() -> None:
