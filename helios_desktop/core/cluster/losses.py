@@ -17,11 +17,6 @@ JUST_NOW_NS: Final = 3 * NS
 """For this long, a restart is a finding."""
 SETTLED_NS: Final = 7 * NS
 """After this time without a report, none is merely late."""
-PLANNED_NS: Final = 60 * NS
-"""In maintenance, a member is started within this time."""
-CRASH_LOOP_NS: Final = 300 * NS
-CRASH_LOOP_RESTARTS: Final = 3
-"""So many restarts of one member within `CRASH_LOOP_NS` are no maintenance."""
 
 
 def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:

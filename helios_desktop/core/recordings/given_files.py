@@ -9,9 +9,9 @@ from typing import Final
 
 from helios_desktop.core.journal.files import CancelledError, RecordingError, is_database
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
+from helios_desktop.core.sources.source import STANDARD_INPUT
 from helios_desktop.core.system.threads import IsCancelled, Progress
 
-STANDARD_INPUT: Final = Path("-")
 _READ_SHARE: Final = 0.9
 """The rest of the progress is for writing the recording."""
 

@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass
 from itertools import chain
 from pathlib import Path
 
@@ -18,19 +17,7 @@ from helios_desktop.core.sources.source import FilesError, OnProgress
 from helios_desktop.core.system.version import program_version
 
 
-@dataclass(frozen=True)
-class Imported:
-    """A recording that was made from log files."""
-
-    manifest: Manifest
-
-    @property
-    def remarks(self) -> tuple[str, ...]:
-        """Sentences for the user about what was read, what is missing, and what was corrected."""
-        return self.manifest.remarks
-
-
-def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Imported:
+def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Manifest:
     """Read log files, and write the recording `out`. This blocks. Raises `RecordingError`.
 
     paths: files, folders or archives; `-` is standard input
@@ -51,7 +38,7 @@ def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Im
     with new_recording(out) as new:
         # The progress is repeated, so that the caller can still cancel.
         write_run(Writer(new.connection), meta, contents.observations, lambda _count: on_progress(*last))
-        return Imported(new.finish(program_version(), time.time_ns()))
+        return new.finish(program_version(), time.time_ns())
 
 
 def write_run(

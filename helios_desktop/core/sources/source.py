@@ -24,6 +24,7 @@ Download = Callable[[int, int, Path], Awaitable[bool]]
 """`SourceSession.download_recording`"""
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """The longest part that a gateway sends at once."""
+STANDARD_INPUT: Final = Path("-")
 NO_PAST: Final = (
     "No access to logs: --since reads etcd's logs on its machines. Use ssh://HOST, or “sudo helios-desktop etcd” on a "
     "member. For a recorder's history, use “helios-desktop fetch”."

@@ -5,8 +5,9 @@ from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
-from helios_desktop.core.cluster.losses import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, changes
+from helios_desktop.core.cluster.losses import changes
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS
 from helios_desktop.core.model.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS

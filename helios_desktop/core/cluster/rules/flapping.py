@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from itertools import pairwise
-from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
@@ -10,22 +9,19 @@ from helios_desktop.core.cluster.leadership import find_elections
 from helios_desktop.core.cluster.losses import SETTLED_NS, changes, is_closed
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
 from helios_desktop.core.cluster.state import LeadershipSpan
-from helios_desktop.core.model.timestamps import NS
-
-_WINDOW_NS: Final = 60 * NS
-_ELECTIONS: Final = 3
+from helios_desktop.core.model.series_limits import FLAPPING_ELECTIONS, FLAPPING_NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     incident = facts.incident(cause="flapping")
-    window_ns = facts.now_ns - _WINDOW_NS
+    window_ns = facts.now_ns - FLAPPING_NS
     elections = find_elections(facts.state, window_ns if incident is None else min(window_ns, incident.since_ns - 1))
-    if len(elections) < _ELECTIONS or facts.evidence.duplicates:
+    if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates:
         return
     before = {span: old for old, span in pairwise(facts.state.leaderships)}
     times_ns = [one.since_ns for one in elections if one in before and not _has_stopped(facts, before[one], one)]
     times_ns = [at_ns for at_ns in times_ns if incident is not None or not _is_partitioned(facts, at_ns)]
-    if sum(at_ns > window_ns for at_ns in times_ns) >= _ELECTIONS:
+    if sum(at_ns > window_ns for at_ns in times_ns) >= FLAPPING_ELECTIONS:
         detail = f"{len(times_ns)} elections"
         text = f"There were {detail}, although no leader had stopped."
         yield Finding(text=text, since_ns=times_ns[0], detail=detail, value=len(times_ns))

@@ -1,25 +1,22 @@
 """Members are added or removed."""
 
 from collections.abc import Iterator
-from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
-from helios_desktop.core.cluster.losses import PLANNED_NS, changes, is_awaited
+from helios_desktop.core.cluster.losses import changes, is_awaited
 from helios_desktop.core.cluster.rule import Rule, Scope, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.series_limits import CHANGE_PAUSE_NS, PLANNED_NS
 from helios_desktop.core.model.timestamps import NS
-
-_PAUSE_NS: Final = 20 * NS
-"""Changes that follow each other within this time belong together."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     waiting = [one for one in changes(facts, "added", PLANNED_NS) if is_awaited(facts, one.node)]
-    recent = [*waiting, *changes(facts, "added", _PAUSE_NS), *changes(facts, "removed", _PAUSE_NS)]
+    recent = [*waiting, *changes(facts, "added", CHANGE_PAUSE_NS), *changes(facts, "removed", CHANGE_PAUSE_NS)]
     if not recent:
         return
     incident = facts.incident(cause="membership_change")
@@ -57,7 +54,7 @@ def _mark(facts: Facts, change: MemberChange, number: int) -> Clue:
 
 def _was_learner(facts: Facts, node: str, since_ns: int) -> bool:
     spans = facts.state.role_spans.get(node, ())
-    return any(span.role is Role.LEARNER and span.since_ns >= since_ns - _PAUSE_NS for span in spans)
+    return any(span.role is Role.LEARNER and span.since_ns >= since_ns - CHANGE_PAUSE_NS for span in spans)
 
 
 RULE = Rule(

@@ -4,8 +4,9 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
-from helios_desktop.core.cluster.losses import PLANNED_NS, changes, is_awaited
+from helios_desktop.core.cluster.losses import changes, is_awaited
 from helios_desktop.core.cluster.rule import Rule, Step
+from helios_desktop.core.model.series_limits import PLANNED_NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -2,25 +2,15 @@
 
 from collections import Counter
 from collections.abc import Iterator
-from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
-from helios_desktop.core.cluster.losses import (
-    CRASH_LOOP_NS,
-    CRASH_LOOP_RESTARTS,
-    JUST_NOW_NS,
-    PLANNED_NS,
-    changes,
-    is_silent,
-)
+from helios_desktop.core.cluster.losses import JUST_NOW_NS, changes, is_silent
 from helios_desktop.core.cluster.rule import Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, PLANNED_NS, RESTART_PAUSE_NS
 from helios_desktop.core.model.timestamps import NS
-
-_PAUSE_NS: Final = 120 * NS
-"""The longest time between two restarts of one series."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -41,7 +31,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return
     series = restarts[-1:]
     for earlier in reversed(restarts[:-1]):
-        if series[-1].after_ns - earlier.at_ns > _PAUSE_NS:
+        if series[-1].after_ns - earlier.at_ns > RESTART_PAUSE_NS:
             break
         if earlier.node != series[-1].node and _started_ns(facts, earlier) > series[-1].after_ns + NS:
             return  # both were down at the same time

@@ -10,7 +10,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation
 from helios_desktop.core.model.sentences import members_text, plural
-from helios_desktop.core.sources.etcd.logs.files import LogError, read_files
+from helios_desktop.core.sources.etcd.logs.files import read_files
 from helios_desktop.core.sources.etcd.logs.hindsight import read_history
 from helios_desktop.core.sources.etcd.logs.history import LogHistory
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
@@ -22,10 +22,7 @@ _MAX_FILE_REMARKS: Final = 5
 
 def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
     """Return the cluster about which the logs say most. Raises `FilesError`."""
-    try:
-        files = read_files(paths, on_progress)
-    except LogError as error:
-        raise FilesError(str(error)) from error
+    files = read_files(paths, on_progress)
     histories = [one for one in read_history(files) if any(member.covered for member in one.members)]
     if not histories:
         raise FilesError(

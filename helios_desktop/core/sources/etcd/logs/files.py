@@ -8,6 +8,7 @@ import gzip
 import io
 import lzma
 import os
+import select
 import stat
 import sys
 import tarfile
@@ -15,7 +16,7 @@ import time
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from pathlib import Path
 from typing import IO, Any, Final
 
@@ -26,8 +27,8 @@ from helios_desktop.core.sources.etcd.logs.line import LogFile
 from helios_desktop.core.sources.etcd.logs.parsing import MAX_RANGES, parse_log
 from helios_desktop.core.sources.etcd.logs.redaction import safe_text
 from helios_desktop.core.sources.etcd.logs.thinning import fair_share, joined_ranges, thinned
+from helios_desktop.core.sources.source import STANDARD_INPUT, FilesError
 
-STANDARD_INPUT: Final = Path("-")
 MAX_FILES: Final = 100_000
 MAX_KEPT: Final = 100_000
 """The lines of all files. When there are that many, they are merged into half as many."""
@@ -37,6 +38,7 @@ FREE_BYTES: Final = 64 << 20
 """What may be unpacked whatever the ratio."""
 _CHUNK: Final = 1 << 16
 _REPORT_EVERY: Final = 1 << 18
+_WAIT_S: Final = 0.1
 _HEAD: Final = 4096
 _MAX_DEPTH: Final = 5
 _MAX_NAME: Final = 300
@@ -59,10 +61,6 @@ _CUT: Final = "It is cut off or damaged, and was read up to that point."
 _NEXT_STEP: Final = "Use etcd's own log, such as the output of journalctl -u etcd or of kubectl logs for its pod."
 
 
-class LogError(Exception):
-    """No log could be read. The text is a sentence for the user."""
-
-
 class _TooLargeError(Exception):
     """An archive unpacks to more than any log does."""
 
@@ -71,7 +69,7 @@ def read_files(paths: Sequence[Path], on_progress: Callable[[int, int], None]) -
     """Return the logs in files, folders and archives. `Path("-")` is standard input.
 
     `on_progress` gets the bytes that were read and their total, or 0 if that is unknown; it can raise to cancel.
-    A file that is no etcd log has a `total` of 0. Raises `LogError` if a path cannot be read, or no file is a log.
+    A file that is no etcd log has a `total` of 0. Raises `FilesError` if a path cannot be read, or no file is a log.
     """
     found = _find_files(paths)
     sizes = [size for _, size in found]
@@ -82,10 +80,10 @@ def read_files(paths: Sequence[Path], on_progress: Callable[[int, int], None]) -
     if any(file.total for file in files):
         return files
     if len(files) == 1:
-        raise LogError(f"{files[0].name} is not an etcd log. {files[0].remark or _NEXT_STEP}")
+        raise FilesError(f"{files[0].name} is not an etcd log. {files[0].remark or _NEXT_STEP}")
     names = ", ".join(_name(path) for path in paths[:3]) + (" and others" if paths[3:] else "")
     remarks = (f"{file.name}: {file.remark}" for file in files if file.remark)
-    raise LogError(f"No etcd log found in {names} ({count_text(len(files), 'file')}). {next(remarks, _NEXT_STEP)}")
+    raise FilesError(f"No etcd log found in {names} ({count_text(len(files), 'file')}). {next(remarks, _NEXT_STEP)}")
 
 
 def _name(path: Path | str) -> str:
@@ -93,9 +91,9 @@ def _name(path: Path | str) -> str:
     return name if len(name) <= _MAX_NAME else f"…{name[-_MAX_NAME:]}"
 
 
-def _unreadable(path: Path, error: OSError) -> LogError:
+def _unreadable(path: Path, error: OSError) -> FilesError:
     advice = "Copy it with sudo, and read the copy." if isinstance(error, PermissionError) else "Check the path."
-    return LogError(f"Cannot read {_name(path)}: {error.strerror or error}. {advice}")
+    return FilesError(f"Cannot read {_name(path)}: {error.strerror or error}. {advice}")
 
 
 def _find_files(paths: Sequence[Path]) -> list[tuple[Path, int | None]]:
@@ -104,17 +102,17 @@ def _find_files(paths: Sequence[Path]) -> list[tuple[Path, int | None]]:
     for path in paths:
         if path == STANDARD_INPUT:
             if sys.stdin is None or sys.stdin.isatty():
-                raise LogError("Nothing is piped to standard input. Pipe a log into the command, or name a file.")
+                raise FilesError("Nothing is piped to standard input. Pipe a log into the command, or name a file.")
             found[path] = path, None
             continue
         try:
             status = path.stat()
             for one, its in _regular_files(path) if stat.S_ISDIR(status.st_mode) else [(path, status)]:
                 if not stat.S_ISREG(its.st_mode) and not stat.S_ISFIFO(its.st_mode):
-                    raise LogError(f"{_name(one)} is a device or a socket. {_NEXT_STEP}")
+                    raise FilesError(f"{_name(one)} is a device or a socket. {_NEXT_STEP}")
                 found.setdefault((its.st_dev, its.st_ino), (one, its.st_size if stat.S_ISREG(its.st_mode) else None))
                 if len(found) > MAX_FILES:
-                    raise LogError(f"{_name(path)} has too many files. Name only the folder with etcd's logs.")
+                    raise FilesError(f"{_name(path)} has too many files. Name only the folder with etcd's logs.")
         except OSError as error:
             raise _unreadable(path, error) from error
     return list(found.values())
@@ -137,11 +135,12 @@ def _regular_files(folder: Path) -> Iterator[tuple[Path, os.stat_result]]:
 class _Stream(io.RawIOBase):
     """Bytes whose beginning is known in advance, and which simply end where they are damaged.
 
-    end: the position from which nothing more is read, if there is one
+    end:  the position from which nothing more is read, if there is one
+    wait: is called before each read
     """
 
-    def __init__(self, source: Any, on_bytes: Callable[[int], None]) -> None:
-        self._source, self._on_bytes = source, on_bytes
+    def __init__(self, source: Any, on_bytes: Callable[[int], None], wait: Callable[[], None] = lambda: None) -> None:
+        self._source, self._on_bytes, self._wait = source, on_bytes, wait
         self.is_cut = False
         self.end: int | None = None
         self._position = 0
@@ -159,6 +158,7 @@ class _Stream(io.RawIOBase):
 
     def _next(self, size: int) -> bytes:
         self.is_cut |= self.end is not None and self._position > self.end
+        self._wait()
         try:
             # Unlike `read`, `read1` returns what was unpacked before the damage.
             data: bytes = b"" if self.is_cut else self._source.read1(size)
@@ -189,11 +189,23 @@ class _Reading:
             return
         with opened as file:
             try:
-                self._read(name, _Stream(file, self._count_read), 0, None if size is None else file)
+                if size is None:
+                    self._read(name, _Stream(file, self._count_read, lambda: self._wait_for(file)), 0)
+                else:
+                    self._read(name, _Stream(file, self._count_read), 0, file)
             except _TooLargeError:
-                raise LogError(f"{name} unpacks to far more than a log does. Unpack the logs that you need.") from None
+                raise FilesError(
+                    f"{name} unpacks to far more than a log does. Unpack the logs that you need."
+                ) from None
         self._done = self._done if size is None else before + size
         self._report()
+
+    def _wait_for(self, pipe: IO[bytes]) -> None:
+        """Report progress until a pipe has data, so that the caller can cancel. `journalctl -f` never ends."""
+        self._report()
+        with suppress(io.UnsupportedOperation):
+            while sys.platform != "win32" and not select.select([pipe], [], [], _WAIT_S)[0]:
+                self._report()
 
     def _count_read(self, size: int) -> None:
         self._done += size

@@ -2,11 +2,19 @@
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.series_limits import (
+    CHANGE_PAUSE_NS,
+    CRASH_LOOP_NS,
+    CRASH_LOOP_RESTARTS,
+    FLAPPING_ELECTIONS,
+    FLAPPING_NS,
+    PLANNED_NS,
+    RESTART_PAUSE_NS,
+)
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault
@@ -14,15 +22,6 @@ from helios_desktop.core.sources.etcd.logs.reigns import ClusterPast, FaultTimes
 from helios_desktop.core.sources.etcd.logs.stops import Downtime, ProcessEnd, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, is_deposed, is_split
 from helios_desktop.core.sources.etcd.logs.timelines import NEVER, Run
-
-# The limits are those of the rules with the same names, so that logs and a live recording agree.
-_CRASH_LOOP_NS: Final = 300 * NS
-_CRASH_LOOP_RESTARTS: Final = 3
-_PLANNED_NS: Final = 60 * NS
-_RESTART_PAUSE_NS: Final = 120 * NS
-_CHANGE_PAUSE_NS: Final = 20 * NS
-_FLAPPING_NS: Final = 60 * NS
-_FLAPPING_ELECTIONS: Final = 3
 
 
 def election_faults(
@@ -56,7 +55,7 @@ def election_faults(
             lines = tuple(entry.line for entry in evidence)
             elections.append(LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail))
     yield from elections
-    for series in _bursts(elections, _FLAPPING_ELECTIONS, _FLAPPING_NS):
+    for series in _bursts(elections, FLAPPING_ELECTIONS, FLAPPING_NS):
         detail = f"{len(series)} elections"
         text = f"There were {detail}, although no leader had stopped."
         lines = tuple(fault.lines[0] for fault in series[:3])
@@ -75,9 +74,9 @@ def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     """Yield the crash loops and the rolling restarts."""
     for member, own in stops.by_member.items():
         faults = [stop.fault(past) for stop in own if not _is_of_whole_cluster(past, stops, stop)]
-        for series in _bursts(faults, _CRASH_LOOP_RESTARTS, _CRASH_LOOP_NS):
+        for series in _bursts(faults, CRASH_LOOP_RESTARTS, CRASH_LOOP_NS):
             count = sum(fault.until_ns is not None for fault in series)
-            if count >= _CRASH_LOOP_RESTARTS:
+            if count >= CRASH_LOOP_RESTARTS:
                 yield replace(
                     series[0],
                     cause="crash_loop",
@@ -91,22 +90,22 @@ def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
                 )
     for row in in_series(stops.all, _is_rolling):
         counts = Counter(past.name(stop.member) for stop in row)
-        if len(counts) > 1 and max(counts.values()) < _CRASH_LOOP_RESTARTS:
+        if len(counts) > 1 and max(counts.values()) < CRASH_LOOP_RESTARTS:
             text = "The members were shut down and started again one at a time, which looks like maintenance."
             lines = tuple(stop.evidence[0].line for stop in row[:5])
             yield LoggedFault("rolling_restart", tuple(sorted(counts)), row[0].since_ns, row[-1].until_ns, text, lines)
 
 
 def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> bool:
-    """Return whether all other voters were stopped too, which does not suggest that this member crashes."""
-    others = past.config(stop.member, stop.since_ns).voters - {stop.member}
+    """Return whether all other voters with a log were stopped too, which does not suggest that this member crashes."""
+    others = (past.config(stop.member, stop.since_ns).voters & past.timelines.keys()) - {stop.member}
     is_shared = all(stops.during(other, stop.ended[0], stop.until_ns + NS) for other in others)
     return bool(others) and is_shared and stop.ending is not ProcessEnd.CRASHED
 
 
 def _is_rolling(one: Downtime, following: Downtime) -> bool:
-    are_planned = all(stop.is_orderly and stop.until_ns - stop.since_ns <= _PLANNED_NS for stop in (one, following))
-    return are_planned and -NS <= following.since_ns - one.until_ns <= _RESTART_PAUSE_NS
+    are_planned = all(stop.is_orderly and stop.until_ns - stop.since_ns <= PLANNED_NS for stop in (one, following))
+    return are_planned and -NS <= following.since_ns - one.until_ns <= RESTART_PAUSE_NS
 
 
 def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
@@ -119,17 +118,17 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
     done = {}
     for (says, member), edit in edits.items():
         started_ns = (past.next_sign_of_life(member, edit.at_ns) or NEVER) if says is Says.ADDED else edit.at_ns
-        done[edit.at_ns] = min(started_ns, edit.at_ns + _PLANNED_NS)
-        if min(started_ns, end_ns) > edit.at_ns + _PLANNED_NS:
+        done[edit.at_ns] = min(started_ns, edit.at_ns + PLANNED_NS)
+        if min(started_ns, end_ns) > edit.at_ns + PLANNED_NS:
             removal = edits.get((Says.REMOVED, member))
             until_ns = min(started_ns, NEVER if removal is None else removal.at_ns)
-            if until_ns > edit.at_ns + _PLANNED_NS:
+            if until_ns > edit.at_ns + PLANNED_NS:
                 text = f"{past.name(member)} was added, but has connected to no member."
                 until = None if until_ns == NEVER else until_ns
                 yield LoggedFault(
-                    "not_started", (past.name(member),), edit.at_ns + _PLANNED_NS, until, text, (edit.line,)
+                    "not_started", (past.name(member),), edit.at_ns + PLANNED_NS, until, text, (edit.line,)
                 )
-    for series in in_series(edits.values(), lambda one, other: other.at_ns - done[one.at_ns] <= _CHANGE_PAUSE_NS):
+    for series in in_series(edits.values(), lambda one, other: other.at_ns - done[one.at_ns] <= CHANGE_PAUSE_NS):
         phrases: dict[str, list[str]] = {}
         for edit in series:
             is_learner = edit.says is Says.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners

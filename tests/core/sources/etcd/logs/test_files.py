@@ -11,13 +11,15 @@ import tarfile
 import zipfile
 from collections.abc import Callable
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.sources.etcd.logs import files
-from helios_desktop.core.sources.etcd.logs.files import LogError, read_files
+from helios_desktop.core.sources.etcd.logs.files import read_files
 from helios_desktop.core.sources.etcd.logs.line import LogFile
+from helios_desktop.core.sources.source import FilesError
 from tests.core.sources.etcd.logs.written import LEADER, written
 
 COUNT = 300
@@ -103,6 +105,15 @@ def test_folder_is_read_once_without_pipes_devices_and_loops(tmp_path: Path) -> 
     assert [(Path(file.name).name, file.total) for file in read(tmp_path, log)] == [("db", 0), ("0.log", COUNT)]
 
 
+def test_waiting_for_a_silent_pipe_can_be_cancelled() -> None:
+    reader, writer = os.pipe()
+    on_progress = Mock(side_effect=[None, None, CancelledError])
+    with pytest.raises(CancelledError):
+        read_files([Path(f"/dev/fd/{reader}")], on_progress)
+    os.close(reader)
+    os.close(writer)
+
+
 def test_pipe_is_read_with_an_unknown_total() -> None:
     reader, writer = os.pipe()
     os.write(writer, LOG[:4000])
@@ -143,19 +154,19 @@ def test_progress_rises_to_the_total_and_can_cancel(tmp_path: Path) -> None:
     ids=["empty", "text", "endless line", "pager", "journal", "zip", "huge header"],
 )
 def test_file_that_is_no_log_has_a_reason(data: bytes, reason: str, tmp_path: Path) -> None:
-    with pytest.raises(LogError, match=f"is not an etcd log.*{reason}"):
+    with pytest.raises(FilesError, match=f"is not an etcd log.*{reason}"):
         read(saved(tmp_path / "file", data))
 
 
 def test_missing_path_device_and_empty_folder_are_errors(tmp_path: Path) -> None:
     for path, reason in {tmp_path / "x": "Cannot read", Path("/dev/zero"): "device", tmp_path: "No etcd log"}.items():
-        with pytest.raises(LogError, match=reason):
+        with pytest.raises(FilesError, match=reason):
             read(path)
 
 
 def test_bomb_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(files, "FREE_BYTES", 1000)
-    with pytest.raises(LogError, match="far more than a log"):
+    with pytest.raises(FilesError, match="far more than a log"):
         read(saved(tmp_path / "bomb", gzip.compress(gzip.compress(bytes(5_000_000)))))
 
 

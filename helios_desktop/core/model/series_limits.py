@@ -1,0 +1,17 @@
+"""When events form a series. The rules and the sources that prove their own conditions must agree on that."""
+
+from typing import Final
+
+from helios_desktop.core.model.timestamps import NS
+
+PLANNED_NS: Final = 60 * NS
+"""In maintenance, a member is started within this time."""
+RESTART_PAUSE_NS: Final = 120 * NS
+"""The longest time between two restarts of one series."""
+CHANGE_PAUSE_NS: Final = 20 * NS
+"""Changes of the member list that follow each other within this time belong together."""
+CRASH_LOOP_NS: Final = 300 * NS
+CRASH_LOOP_RESTARTS: Final = 3
+"""So many restarts of one member within `CRASH_LOOP_NS` are no maintenance."""
+FLAPPING_NS: Final = 60 * NS
+FLAPPING_ELECTIONS: Final = 3
