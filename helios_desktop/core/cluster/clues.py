@@ -72,13 +72,16 @@ def _election(incident: Incident, facts: Facts) -> Iterator[Clue]:
             role = observer.report.role if observer and observer.report.has_role(Role.LEADER) else None
             term = "" if span.term is None else f" in term {span.term}"
             led = [one.leader for one in facts.state.leaderships[-20:] if one.since_ns < span.since_ns]
+            what = "was re-elected" if led[-1:] == [span.leader] else "became leader"
+            if role is None and incident.outage is not None and not incident.outage.is_proved:
+                what = "was first seen as leader"  # the others can have elected it long before
             yield Clue(
                 kind=ELECTED_CLUE,
                 node=span.leader,
                 at_ns=span.elected_ns or span.since_ns,
                 text=f"{span.leader} reports that it leads{term}." if role else "",
                 message=role.observation if role else None,
-                mark=f"{span.leader} {'was re-elected' if led[-1:] == [span.leader] else 'became leader'}",
+                mark=f"{span.leader} {what}",
             )
             return
 

@@ -95,7 +95,9 @@ def with_proved_end(incident: Incident, findings: Sequence[Finding], facts: Fact
     # A better cause hides this one for a while, but does not end it.
     hidden = (one for one in facts.evidence.conditions.get(incident.cause, ()) if one.severity > Severity.NOTICE)
     if causes or any(set(one.nodes) & set(incident.nodes) and (one.since_ns or 0) < now_ns for one in hidden):
-        return replace(incident, back_ns=None)
+        # The incident can have begun with an effect, while the beginning of its cause is unknown.
+        is_dated = all(one.since_ns is not None for one in causes if one.cause == incident.cause)
+        return replace(incident, back_ns=None, is_begin_seen=incident.is_begin_seen and is_dated)
     back_ns = incident.back_ns or now_ns
     if findings:
         return replace(incident, back_ns=back_ns)

@@ -15,7 +15,7 @@ from helios_desktop.core.recordings.importing import import_logs
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.recordings.saving import Creator, rebuild, save
 from helios_desktop.core.recordings.state_at import state_then
-from tests.core.sources.etcd.logs.real_logs import REAL
+from tests.core.sources.etcd.logs.real_logs import REAL, real_lines
 
 
 def imported(case: str, folder: Path) -> Path:
@@ -90,6 +90,14 @@ def test_part_can_be_saved_and_rebuilt_with_its_remarks(stops: Path, tmp_path: P
     manifest = rebuild(part, rebuilt, Creator("1", 1)).manifest
     assert incidents(rebuilt) == incidents(stops)[3:]
     assert (manifest.remarks[0], manifest.gaps) == ("Read 944 log lines from 3 files.", ())
+
+
+def test_an_election_that_no_log_shows_gets_no_time(tmp_path: Path) -> None:
+    log = tmp_path / "m1.log"
+    log.write_bytes(b"".join(real_lines("slow-timeouts")["m1.log"]))
+    import_logs([log], tmp_path / "out.helios", lambda _done, _total: None)
+    (frozen,) = (one for one in incidents(tmp_path / "out.helios") if one.cause == "frozen")
+    assert [one.mark for one in frozen.clues if one.mark] == ["m3 was first seen as leader"]
 
 
 def test_other_files_and_clusters_are_remarked(tmp_path: Path) -> None:

@@ -52,6 +52,11 @@ def _with_strays(history: LogHistory, histories: Sequence[LogHistory]) -> LogHis
 def _history(cluster: ClusterLogs) -> LogHistory:
     correct_clocks(cluster)
     past = ClusterPast(cluster)
+    cluster.remarks += (
+        f"The clock of {name} was probably set back, so incidents can have wrong times or appear twice. "
+        "Open the logs without that one to compare."
+        for name in past.clocks_set_back
+    )
     stops = Stops(past)
     successions = find_successions(past, stops)
     steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]

@@ -60,7 +60,9 @@ class ClusterPast:
         self.names = cluster.names
         self.timelines = {member: read_timeline(log) for member, log in cluster.logs.items()}
         self._timers = next((one.timers for one in self.timelines.values() if one.timers), Timers())
-        self.setbacks = [found for timeline in self.timelines.values() for found in _setbacks(timeline)]
+        setbacks = [found for timeline in self.timelines.values() for found in _setbacks(timeline)]
+        self.setbacks = [(member, run, before) for member, run, before in setbacks if not _is_above(run, before)]
+        self.clocks_set_back = sorted({self.name(member) for member, run, before in setbacks if _is_above(run, before)})
         self.reigns = self._reigns()
         self._reign_of = {stay: reign for reign in self.reigns for stay in reign.stays}
         self._configs = {member: _configs(timeline) for member, timeline in self.timelines.items()}
@@ -184,6 +186,12 @@ def _setbacks(timeline: Timeline) -> Iterator[tuple[str, Run, Run]]:
         # A member can end between logging a term and saving it.
         if run.raft_start is not None and run.raft_start.term < max(before.term - 1, min(before.term, 2)):
             yield timeline.log.member_id, run, before
+
+
+def _is_above(run: Run, other: Run) -> bool:
+    """Return whether a process wrote to a file before another one. If its times are later, the clock was set back."""
+    start, line = (run.raft_start or run.first).line, other.last.line
+    return start.file == line.file and start.number < line.number
 
 
 def _configs(timeline: Timeline) -> list[tuple[int, MemberIds]]:

@@ -35,7 +35,7 @@ class ProcessEnd(Enum):
     )
     UNNOTICED = "{name} was started again, and its log has no shutdown. It was killed, or its machine was lost."
     CLOSED = "{name} closed its connections cleanly, as in a shutdown."
-    CUT = "The connections of {name} were closed abruptly, as when a process is killed."
+    CUT = "The connections of {name} were closed abruptly, which suggests a kill or a crash."
     REFUSING = "{name} refused the connections of its peers."
 
 

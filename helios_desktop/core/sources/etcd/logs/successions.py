@@ -76,6 +76,9 @@ def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) 
     low_ns, high_ns = (max(at_ns, earliest_ns) for at_ns in min(causes or losses, key=lambda span: span[1]))
     if new is None:
         return LoggedOutage((low_ns, high_ns), None, is_proved=len(losses) >= blocking)
+    if new.elected is None and new.since_ns - high_ns < past.timers(old.leader).shortest_ns:
+        # No election is that fast. The member that saw both may have been frozen since it last wrote a line.
+        low_ns = max(earliest_ns, min(low_ns, past.timelines[new.stays[0].member].log.last_written_ns(low_ns)))
     # If no log shows the election, the members without a log may have held it at once.
     first_ns, last_ns = new.elected or (low_ns, new.since_ns)
     began = (min(low_ns, last_ns), min(high_ns, last_ns))

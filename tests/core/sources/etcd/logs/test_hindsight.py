@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 from collections import Counter
 from datetime import UTC, datetime, timedelta
 from itertools import groupby
@@ -113,6 +114,19 @@ def test_a_restart_that_nobody_saw_claims_no_time_before_its_first_line() -> Non
     (history,) = histories_of({"m2.log": real_lines("slow-timeouts")["m2.log"]})
     (stop,) = (fault for fault in history.faults if fault.members == ("m2",))
     assert (stop.since_ns, stop.is_begin_seen) == (stop.lines[0].at_ns, False)
+
+
+def test_a_clock_that_is_set_back_is_no_loss_of_data() -> None:
+    files = dict(real_lines("slow-timeouts"))
+    files["m1.log"] = [re.sub(rb"T10:(09:[2-5]|10)", rb"T09:\1", line) for line in files["m1.log"]]
+    (history,) = histories_of(files)
+    assert "data_lost" not in {fault.cause for fault in history.faults}
+    assert any("m1 was probably set back" in remark for remark in history.remarks)
+
+
+def test_a_follower_that_wakes_up_does_not_know_when_the_outage_began() -> None:
+    (history,) = histories_of({"m1.log": real_lines("whole-cluster-restarts")["m1.log"]})
+    assert contains(history.outages[0].began_ns, "10:08:40.9")
 
 
 def test_a_promotion_is_named_although_its_line_names_no_member() -> None:

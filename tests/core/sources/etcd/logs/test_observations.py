@@ -152,6 +152,11 @@ def test_incident_that_outlasts_the_logs_has_its_outage() -> None:
     assert summaries(past) == ["a has a slow disk; b took over; there was no leader for 1.5 to 2.0 s"]
 
 
+def test_cause_without_a_beginning_does_not_get_that_of_its_effect() -> None:
+    past = replace(KILLED, faults=(replace(fault("stopped", "a", 100.5, 130), is_begin_seen=False),))
+    assert summaries(past)[0].startswith("a was stopped for at least ")
+
+
 def test_follower_that_is_down_does_not_explain_a_transfer() -> None:
     faults = [fault("stopped", "c", 10, None), fault("leader_change", "", 100, 100, is_lost=False)]
     stopped, transfer = incidents(history(led(100, "b", 3, "ab"), faults))
