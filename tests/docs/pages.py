@@ -18,7 +18,7 @@ PAGES: Final[dict[str, Callable[[], str]]] = {
     "reference/settings.md": lambda: settings_page(Settings, DESKTOP_HEAD),
     "reference/server-configuration.md": lambda: settings_page(Config, SERVER_HEAD),
     "how-to/troubleshooting.md": troubleshooting_page,
-    "reference/rules.md": rules_page,
+    "rules.md": rules_page,
     **performance.PAGES,
 }
 

@@ -1,22 +1,22 @@
-"""Generates docs/reference/rules.md from the declarations of the rules."""
+"""Generates docs/rules.md from the declarations of the rules."""
 
 from importlib import import_module
 from typing import Final
 
 from helios_desktop.core.cluster import rules
-from helios_desktop.core.cluster.rule import Rule, Scope
+from helios_desktop.core.cluster.rule import SETTINGS, Rule, Scope
 
 HEAD: Final = """\
 # Rules
 
-Each incident has a cause: the first of these rules that explains it. *Why?* and the report say what to do about it.
-A rule finds nothing if the servers do not report what it reads.
+Each incident has a cause: the first of these rules that explains it. The table has the first steps of its advice;
+*Why?* and the report have all of them, with commands. A rule finds nothing if the servers do not report what it reads.
 
 An *effect* is an incident only while no cause is known. A *condition* is an incident of its own, whatever else happens.
 *Planned work* has no alert.
 
-| cause | when | it reads |
-|---|---|---|\
+| cause | what it reads | when it fires | what to do |
+|---|---|---|---|\
 """
 MIXIN_HEAD: Final = """
 ## The alerts of etcd's mixin
@@ -47,6 +47,15 @@ MIXIN_ALERTS: Final = {
     ),
 }
 """Each with a remark, which it needs if no rule names it in `mixin_alerts`."""
+_WORDS: Final = {
+    **{name: f"its {name.replace('_', ' ')}" for name in ("host", "member_id", "endpoint", "port", *SETTINGS)},
+    "nodes": "the member",
+    "node": "the member",
+    "ends": "the two members",
+    "peers": "the other members",
+    "at": "that time",
+    "pl": "",
+}
 _SCOPES: Final = {Scope.CAUSE: "", Scope.EFFECT: "effect", Scope.CONDITION: "condition"}
 
 
@@ -67,7 +76,8 @@ def counterparts(alert: str) -> list[str]:
 
 def _row(rule: Rule) -> str:
     kind = "planned work" if rule.is_planned else _SCOPES[rule.scope]
-    return f"| `{rule.name}`{f' ({kind})' * bool(kind)} | {fires(rule)} | {rule.reads} |"
+    steps = " ".join(step.what.format_map(_WORDS).rstrip(".,") + "." for step in rule.advice[:3])
+    return f"| `{rule.name}`{f' ({kind})' * bool(kind)} | {rule.reads} | {fires(rule)} | {steps} |"
 
 
 def _mixin_row(alert: str) -> str:

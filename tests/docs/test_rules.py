@@ -1,4 +1,4 @@
-"""Each rule declares what docs/reference/rules.md says about it."""
+"""Each rule declares what docs/rules.md says about it."""
 
 from dataclasses import replace
 

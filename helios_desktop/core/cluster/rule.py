@@ -1,6 +1,6 @@
 """How a rule is declared. Each file in `rules/` has one, and nothing else needs to know it.
 
-Health, incidents, alerts, advice, their stories, the graphs and `docs/reference/rules.md` all follow from it.
+Health, incidents, alerts, advice, their stories, the graphs and `docs/rules.md` all follow from it.
 """
 
 import math
@@ -97,7 +97,7 @@ class Rule:
     The sentences can contain `{nodes}`, `{detail}`, `{probably}`, `{duration}`, and words that agree with the number of
     members: `{is}`, `{was}`, `{has}`, `{its}`, `{s}` after a verb, `{pl}` or `{es}` after a noun, and `{where}`.
 
-    reads:      the signals that its condition uses, as a phrase for `docs/reference/rules.md`
+    reads:      the signals that its condition uses, as a phrase for `docs/rules.md`
     mixin_alerts: the alerts of etcd's monitoring mixin to which it is a counterpart
     rank:       of two findings, the one with the lower rank explains more
     label:      a few words for the tile of a member

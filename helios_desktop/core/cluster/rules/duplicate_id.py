@@ -33,7 +33,7 @@ RULE = Rule(
     begins="A second process claimed the id",
     ends="Only one was left",
     advice=(
-        Step("Find out which processes use the id {node}.", command="{etcdctl} member list -w table"),
+        Step("Find out which processes use the id of {node}.", command="{etcdctl} member list -w table"),
         Step("Give one of them a different id.", "Until then, reports about {node} are uncertain."),
     ),
     review=(Step("Check that each member has a unique id.", command="{etcdctl} member list -w table"),),

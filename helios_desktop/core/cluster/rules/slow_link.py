@@ -40,7 +40,7 @@ RULE = Rule(
     ends="They were no longer slow",
     advice=(
         Step(
-            "Measure the delay and the packet loss between {nodes}.",
+            "Measure the delay and the packet loss between {ends}.",
             "Run this on the machine at the other end of the link from {host}.",
             "ping -c 50 -i 0.2 {host}",
         ),
