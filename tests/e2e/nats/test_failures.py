@@ -164,7 +164,7 @@ async def test_both_alert_while_nats_hangs_and_each_alert_ends_after_they_have_j
     server.send(signal.SIGSTOP)
     await pair.nodes.apply(Stop("node3"))
     await until(lambda: len(pair.delivered) >= 2)
-    assert all("observes alone" in cluster.sharing_problem for cluster in pair.clusters)
+    assert all("running standalone" in cluster.sharing_problem for cluster in pair.clusters)
     server.send(signal.SIGCONT)
     await pair.share(instead_of=before)
     assert not any(cluster.sharing_problem for cluster in pair.clusters)
@@ -212,7 +212,7 @@ async def test_damaged_stream_is_reported_and_replaced(
         (partial(stream.publish, NAME, zlib.compress(b"[" + b" " * 50_000_000 + b"]")), "is damaged"),
         (partial(stream.publish, NAME, pack([tick(9 * 10**18)])), "ahead of this machine's clock"),
         (partial(stream.publish, NAME, pack([tick(1)])), "the time goes back"),
-        (partial(stream.update_stream, sealed), "observes alone"),
+        (partial(stream.update_stream, sealed), "running standalone"),
         (partial(stream.delete_stream, NAME), "was deleted"),
     ]
     for attack, report in attacks:
