@@ -51,7 +51,15 @@ def fault(expected: Expected, needs: tuple[str, ...] = (), layout: str = "") -> 
 
 
 EFFECTS: Final = frozenset(
-    {"no_leader", "not_responding", "no_quorum_seen", "writes_stopped", "slow_writes", "leader_change"}
+    {
+        "no_leader",
+        "not_responding",
+        "no_quorum_seen",
+        "no_quorum_logged",
+        "writes_stopped",
+        "slow_writes",
+        "leader_change",
+    }
     | {"slow_requests", "failed_requests", "failed_handshakes"}
 )
 """These say what was observed, and not why. They blame no member, and are never a wrong cause."""

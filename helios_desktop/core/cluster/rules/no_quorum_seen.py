@@ -1,4 +1,4 @@
-"""The observed members cannot write. The others are either down, or go on without them and without the monitor.
+"""The members that respond cannot write. The others are either down, or go on without them and without the monitor.
 
 Both look the same from here, so this is critical, but does not say that writes are stopped.
 """
@@ -34,8 +34,8 @@ RULE = Rule(
     scope=Scope.EFFECT,
     rank=92,
     label="No leader",
-    active="the observed members have {detail}",
-    resolved="the observed members had {detail}",
+    active="the members that respond have {detail}",
+    resolved="the members that responded had {detail}",
     why="the other members are either down, or cut off from these",
     begins="",
     ends="",

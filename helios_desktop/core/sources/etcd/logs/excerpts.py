@@ -89,7 +89,7 @@ def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[Logg
     text = f"The campaigns of {names} get no majority. Writes are stopped, unless the other members have a quorum."
     lines = tuple(signs[0].line for signs in seeking.values())
     until_ns = None if end_ns == NEVER else end_ns
-    yield LoggedFault("no_quorum_seen", (), since_ns, until_ns, text, lines, is_begin_seen=False, detail="no leader")
+    yield LoggedFault("no_quorum_logged", (), since_ns, until_ns, text, lines, is_begin_seen=False)
 
 
 def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:

@@ -30,7 +30,7 @@ from helios_desktop.core.sources.etcd.logs.line import LogLine
 
 _MOMENT_NS: Final = NS // 1000
 _SEVERITIES: Final = {
-    **dict.fromkeys(("data_differs", "data_lost", "no_quorum_seen", "no_space", "split_brain"), Severity.CRITICAL),
+    **dict.fromkeys(("data_differs", "data_lost", "no_quorum_logged", "no_space", "split_brain"), Severity.CRITICAL),
     **dict.fromkeys(("leader_change", "membership_change"), Severity.NOTICE),
 }
 """By cause; all others are warnings."""
@@ -209,5 +209,5 @@ def _outage_fault(
         fault = replace(elections[since_ns], until_ns=until_ns)
     elif not logged.is_proved:
         text = "Writes are stopped, unless the members without a log have a quorum."
-        fault = replace(fault, cause="no_quorum_seen", text=text, detail="no leader")
+        fault = replace(fault, cause="no_quorum_logged", text=text)
     return fault, outage

@@ -60,7 +60,7 @@ def request_faults(
     spans += [(step.at_ns, step.at_ns) for step in steps if step.role is Role.LEADER]
     pauses = [LoggedFault("", (), *span, "", ()) for span in spans]
     long_pauses = (one for one in pauses if (one.until_ns or 0) - one.since_ns > _ELECTION_NS)
-    general = FaultTimes([*long_pauses, *(one for one in faults if one.cause in {"no_quorum_seen", *SLOWNESS})])
+    general = FaultTimes([*long_pauses, *(one for one in faults if one.cause in {"no_quorum_logged", *SLOWNESS})])
     own = FaultTimes(one for one in faults if one.is_lost or one.cause in {"defragmentation", "large_reads"})
     elections, certificates = FaultTimes(pauses), FaultTimes(one for one in faults if one.cause in _CERTIFICATES)
     lost = FaultTimes(one for one in faults if one.is_lost)

@@ -35,8 +35,8 @@ def not_joined(*times_s: float) -> list[Said]:
 
 
 def test_campaigns_without_any_leader_are_a_fault() -> None:
-    assert found(*campaigns(3)) == ["no_quorum_seen"]
-    assert found(start(0), *campaigns(9, term=1), *not_joined(7, 14, 21)) == ["no_quorum_seen"]
+    assert found(*campaigns(3)) == ["no_quorum_logged"]
+    assert found(start(0), *campaigns(9, term=1), *not_joined(7, 14, 21)) == ["no_quorum_logged"]
 
 
 def test_one_campaign_a_start_and_a_new_cluster_are_no_fault() -> None:
@@ -57,7 +57,7 @@ def test_change_of_the_leader_in_the_first_line_is_shown() -> None:
 @pytest.mark.parametrize("error", ["dial tcp 10.0.0.3:2380: i/o timeout", "dial tcp: lookup c: no such host"])
 def test_peer_is_unreachable_unless_the_member_itself_has_no_leader(error: str) -> None:
     assert found(*probes(error)) == ["unreachable c3"]
-    assert found(*probes(error), *campaigns(5)) == ["no_quorum_seen"]
+    assert found(*probes(error), *campaigns(5)) == ["no_quorum_logged"]
 
 
 def test_cluster_id_mismatch_does_not_say_who_is_wrong() -> None:
