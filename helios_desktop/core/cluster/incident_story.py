@@ -8,6 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final, NamedTuple
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster import advice
 from helios_desktop.core.cluster.clues import ELECTED_CLUE, KEPT_RUNNING_CLUE, LOST_CLUE
 from helios_desktop.core.cluster.rule import Graph, Rule, Scope, Step, sentence_words
@@ -130,6 +132,10 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     """
     lasting = next((one for one in state.open_incidents if one.key == incident.key), None)
     incident = lasting if lasting is not None and incident.until_ns is None else incident
+    if incident is not lasting and (outage := incident.outage) is not None and outage.ended_ns is None:
+        # No event says that an outage goes on, but the graphs show it.
+        same = (one.lasted_ns for one in state.outages[-100:] if one.began_ns == outage.began_ns)
+        incident = replace(incident, outage=replace(outage, lasted_ns=max([outage.lasted_ns, *same])))
     since_ns, over_ns = incident.since_ns, incident.over_ns
     is_lasting = incident is lasting and over_ns is None
     until_ns = max(since_ns, over_ns or (state.now_ns if is_lasting else last_ns or since_ns))
@@ -183,6 +189,8 @@ def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
     length = age_text((until_ns // NS - incident.since_ns // NS) * NS)  # so that it fits the times of the period
     if _is_hindsight(incident):
         return f"for up to {length}"
+    if incident.over_ns and incident.times == 1 and _has_other_symptoms(incident):
+        return f"for about {length}"
     if not (is_end_known and incident.is_begin_seen):
         return f"for at least {length}"
     if incident.is_planned and "{duration}" not in incident.phrases[1] and incident.over_ns:
@@ -260,7 +268,7 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         verb = "no leader" if incident.is_logged and outage.is_leaderless else verb
         parts.append((outage.began_ns[1], f"{verb}{outage.for_text}{where}"))
     elif incident.saw_outage:
-        return Statement("Stopped intermittently.", "That outage belongs to another incident.")
+        return Statement("Stopped for part of the time.", "That outage belongs to another incident.")
     if parts:
         what = as_sentence(", then ".join(text for _at_ns, text in sorted(parts)))
         return Statement(what, "" if outage is None else _outage_note(outage, incident, is_lasting=is_lasting))
@@ -354,12 +362,18 @@ def _begins_with_last_report(incident: Incident, rule: Rule, state: ClusterState
     return is_direct and not rule.is_about_network and incident.since_ns <= min(own_ns, default=0)
 
 
+def _has_other_symptoms(incident: Incident) -> bool:
+    """Return whether other symptoms may have kept the incident open after the one that names it had ended."""
+    rule = RULES.get(incident.cause)
+    if rule is None or not rule.disturbs:
+        return False
+    seen = {one.cause for one in incident.clues if one.cause in RULES} - {rule.name, "slow_writes"}
+    return any(rule.is_about_network or RULES[cause].disturbs for cause in seen)
+
+
 def _last_mark(incident: Incident, rule: Rule) -> str:
-    if rule.disturbs and rule.is_about_network:
-        # Each symptom of a bad network keeps the incident open, also after the one that names it has ended.
-        seen = {one.cause for one in incident.clues if one.cause in RULES}
-        if seen - {rule.name, "slow_writes"}:
-            return "The last symptom ended"
+    if _has_other_symptoms(incident):
+        return "The last symptom ended"
     return rule.ends if incident.is_planned or incident.times > 1 else _LAST_MARKS.get(incident.ending, rule.ends)
 
 

@@ -190,8 +190,12 @@ class _Grouping:
         if over_ns is None or incident.cause not in RULES:
             return True
         old, new = RULES[incident.cause], RULES[finding.cause]
-        if old.scope is Scope.EFFECT or new.rank < _SERIES_RANK or (old.disturbs and new.disturbs):
+        if old.scope is Scope.EFFECT or new.rank < _SERIES_RANK:
             return True
+        if old.disturbs and new.disturbs:
+            # The symptoms of a bad network take turns. A disk that hung does not hang again if it is only slow.
+            is_alike = old is new or (old.is_about_network and new.is_about_network)
+            return is_alike or incident.until_ns is None or self._facts.now_ns - over_ns <= _EFFECT_NS
         lost = {node for node, member in self._facts.members.items() if member.is_lost}
         is_lost = not lost.isdisjoint(finding.nodes)
         if is_lost and incident.until_ns is not None and not old.disturbs:
@@ -383,6 +387,7 @@ def _with_cause(incident: Incident, findings: Sequence[Finding], facts: Facts) -
         severity=max(Severity.NOTICE if is_calmed else incident.severity, *severities),
         is_probable=best.is_probable,
         is_planned=rule.is_planned,
+        was_leader=incident.was_leader and nodes >= set(incident.nodes),
         detail=best.detail,
         value=best.value,
         # An effect that was seen before its cause has not come back.
@@ -399,7 +404,7 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
         return set(finding.nodes) <= set(incident.nodes) and not any(
             one.cause == incident.cause for one in facts.state.health.findings
         )
-    if is_guess and incident.cause in RULES and RULES[incident.cause].disturbs:
+    if incident.cause in RULES and RULES[incident.cause].disturbs and (is_guess or _is_too_late(finding, incident)):
         return False  # what was measured explains more
     if rank < old_rank:
         return not (is_guess and not incident.is_probable and old_rank < _UNEXPLAINED_RANK)
@@ -414,6 +419,15 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
         return not is_present and finding.level is not Health.HEALTHY and incident.back_ns is None
     is_lost = any(facts.members[node].is_lost for node in finding.nodes if node in facts.members)
     return incident.is_probable and rank < _UNEXPLAINED_RANK and (is_guess or (is_lost and not finding.is_probable))
+
+
+def _is_too_late(finding: Finding, incident: Incident) -> bool:
+    """Return whether a probable disturbance began too late to explain the incident, and is not a worse form of it."""
+    old, new = RULES[incident.cause], RULES[finding.cause]
+    if not (finding.is_probable and new.disturbs and old.scope is Scope.CAUSE and old.rank < _UNEXPLAINED_RANK):
+        return False
+    is_alike = new.is_about_network or (not old.is_about_network and set(finding.nodes) >= set(incident.nodes))
+    return not is_alike and (finding.since_ns or 0) > incident.since_ns + TOGETHER_NS
 
 
 def _is_covered(finding: Finding, findings: Sequence[Finding]) -> bool:

@@ -637,12 +637,12 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
 
 
 def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
-    """Return the longest part of a time in which samples are missing between two others; 0 if none are.
+    """Return the longest part of a time in which samples are missing after the first one; 0 if none are.
 
     times_s: sorted, in seconds since the epoch like the other two
     """
     steps_s = np.diff(times_s)
     if not len(steps_s):
         return 0.0
-    within_s = np.minimum(times_s[1:], until_s) - np.maximum(times_s[:-1], since_s)
+    within_s = np.minimum(np.append(times_s[1:], until_s), until_s) - np.maximum(times_s, since_s)
     return float(within_s[within_s > max(_MIN_GAP_S, 3 * float(np.median(steps_s)))].max(initial=0.0))

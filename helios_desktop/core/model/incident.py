@@ -230,7 +230,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def writes_text(self) -> str:
         """What it meant for writes apart from its own outage, as a sentence; "" if that is unknown."""
         if self.saw_outage and self.outage is None:
-            return "Writes were stopped intermittently."
+            return "Writes were stopped for part of the time."
         if self.slow_s >= NOTICEABLE_S:
             return "Writes were slow or failed." if self.has_failed_writes else "Writes were slow."
         is_proved = self.wrote and self.outage is None and self.unknown_s < NOTICEABLE_S and self.new_leader is None

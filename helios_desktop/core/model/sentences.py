@@ -48,7 +48,7 @@ _PAST: Final = _IRREGULAR | {
 """The verbs that findings use in the present tense. None of them may be used as a noun there."""
 _VERB: Final = re.compile(
     r"(?<![^ ])(?<!\bnot )(?<!\bto )(?<!\bcan )(?<!\bcannot )(?<!\bmay )"
-    r"(?<!\bwould )[a-z]+(?=[,.:]?(?: |$))"
+    r"(?<!\bwould )(?<!\bbackend )[a-z]+(?=[,.:]?(?: |$))"
 )
 
 

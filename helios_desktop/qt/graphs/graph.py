@@ -253,7 +253,7 @@ class GraphRow:
                 usual = before if len(before) else after[1:]
                 usual_value = median(usual) if len(usual) else math.nan
                 found.append((sign * float(values[at]), float(times_s[at]), one.line.name, usual_value))
-                unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, until_s))
+                unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, min(until_s, self.data.scale.until_ns / NS)))
         if not found:
             return None
         affected = self.data.affected

@@ -122,7 +122,7 @@ def test_cause_that_follows_a_partition_has_its_own_time() -> None:
 
 def test_writes_did_not_continue_if_another_incident_stopped_or_slowed_them() -> None:
     _truth, (links, _killed), state = lab_incidents("followers-cut")
-    assert incident_story(links, state, UTC).impact.what == "Stopped intermittently."
+    assert incident_story(links, state, UTC).impact.what == "Stopped for part of the time."
     _truth, incidents, state = lab_incidents("killed-follower-and-slow-disk")
     assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for about 3") for one in incidents)
 
@@ -237,6 +237,20 @@ def test_end_of_a_bad_network_is_that_of_its_last_symptom() -> None:
     assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "Entries arrived again"
     incident = replace(incident, clues=(Clue(kind="broken_link"),))
     assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "The last symptom ended"
+
+
+def test_end_of_a_hung_disk_is_not_claimed_if_slow_disks_kept_the_incident_open() -> None:
+    incident = Incident(subject="", cause="disk_hangs", since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    clue = Clue(kind="slow_disk:count", text="4 of its 86 backend commits within 32 s are slow.")
+    story = incident_story(replace(incident, clues=(clue,)), ClusterState(), UTC)
+    assert (story.duration.split(), story.marks[-1].what) == (["for", "about", "8", "s"], "The last symptom ended")
+    assert story.evidence[0].what == "4 of its 86 backend commits within 32 s were slow."
+
+
+def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
+    _truth, (_links, killed), state = lab_incidents("followers-cut")
+    story = incident_story(killed, replace(state, open_incidents=()), UTC, state.now_ns)
+    assert story.impact.what == f"Stopped{state.outages[-1].for_text}."
 
 
 def test_timeline_of_a_replaced_member_has_each_change() -> None:

@@ -70,3 +70,25 @@ def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still
     cluster.change("a", responds=False)
     cluster.run(1)
     assert cluster.state.health.leader is None
+
+
+@pytest.mark.parametrize(("after_s", "story"), [(4, ("starved", "c", False)), (24, ("broken_link", "bc", False))])
+def test_starved_member_does_not_explain_links_that_failed_long_before(after_s: int, story: object) -> None:
+    cluster = PolledCluster()
+    cluster.change("b", cut="c")
+    cluster.run(after_s)
+    cluster.change("c", took_ms=900)
+    cluster.run(12)
+    assert ("starved", "c") in cluster.found
+    assert cluster.story == [story]
+
+
+def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago() -> None:
+    cluster = PolledCluster()
+    cluster.change("c", syncs=0, sends=False, commits=False, pending=3)
+    cluster.run(12)
+    cluster.change("c", syncs=10, sends=True, commits=True, pending=0)
+    cluster.run(60)
+    cluster.change("c", sync_ms=300)
+    cluster.run(8)
+    assert cluster.story == [("disk_hangs", "c", True), ("slow_disk", "c", False)]

@@ -1,6 +1,8 @@
 """The commit rate is correct although status messages are delayed."""
 
-from helios_desktop.core.cluster.series import SeriesKey
+import numpy as np
+
+from helios_desktop.core.cluster.series import SeriesKey, longest_gap_s
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from tests.core.cluster.scene import Scene
@@ -51,3 +53,8 @@ def test_delayed_statuses_give_no_commit_rate() -> None:
     scene.wait(25)
     at_one_go(scene, range(3, 8))
     assert highest_rate(scene) == 10.0
+
+
+def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
+    times_s = np.arange(10.0)
+    assert (longest_gap_s(times_s, 5, 11), longest_gap_s(times_s, 5, 29)) == (0, 20)

@@ -123,7 +123,7 @@ def incidents(qtbot: QtBot) -> Iterator[Incidents]:
 
 @pytest.mark.parametrize(
     ("suffered", "said"),
-    [({"slow_s": 38}, "Writes were slow."), ({"saw_outage": True}, "Writes were stopped intermittently.")],
+    [({"slow_s": 38}, "Writes were slow."), ({"saw_outage": True}, "Writes were stopped for part of the time.")],
 )
 def test_row_says_that_writes_suffered_from_another_incident(
     incidents: Incidents, suffered: dict[str, object], said: str
