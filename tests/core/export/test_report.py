@@ -72,7 +72,7 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
 def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     page = report(stopped)
     assert "leader, term 2, 08:00:00.200 to 08:00:06.202, 6.0\xa0s" in lanes(page)
-    assert "probably stopped, 08:00:06.742 to 08:00:26.743, 20.0\xa0s" in lanes(page)
+    assert "probably stopped, 08:00:06.202 to 08:00:26.743, 20.5\xa0s" in lanes(page)
     assert lanes(page)[-1] == "follower, 08:00:00.200 to 08:00:36.742, 36.5\xa0s"
     chart = page.one("div", class_="chart")
     assert [one.text for one in chart.all("div", class_="member")] == ["node-1", "node-2", "node-3"]
