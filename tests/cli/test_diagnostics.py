@@ -63,7 +63,7 @@ async def test_qt_problem_has_a_next_step(
     ("version", "outcome", "text"),
     [
         ("OpenSSH_10.0p2 Debian-7, OpenSSL 3.5.1", Outcome.OK, "OpenSSH 10.0."),
-        ("OpenSSH_8.0p1, OpenSSL 1.1.1k", Outcome.NOTE, "questions"),
+        ("OpenSSH_8.0p1, OpenSSL 1.1.1k", Outcome.NOTE, "prompts"),
         ("", Outcome.NOTE, "not installed"),
     ],
 )

@@ -16,7 +16,7 @@ from msgspec import Struct
 from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
 from helios_desktop.core.config.resolve import SourceOptions
-from helios_desktop.core.recordings.given_files import STANDARD_INPUT
+from helios_desktop.core.sources.source import STANDARD_INPUT
 from helios_desktop.core.system.version import PROGRAM
 from helios_gateway.demo.demo_cluster import DemoOptions
 

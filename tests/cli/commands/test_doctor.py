@@ -62,6 +62,6 @@ async def test_test_alert_prints_a_line_per_target_and_sets_the_exit_code(machin
 async def test_test_alert_without_a_target_names_the_mistakes_in_the_settings(machine: Machine) -> None:
     machine.settings.path.parent.mkdir()
     machine.settings.path.write_text('[alerts]\nwebhook = "chat.example.com"')
-    with pytest.raises(CommandError, match=r"No webhook .* Line 2: “webhook” must be") as error:
+    with pytest.raises(CommandError, match=r"No alert webhook .* Line 2: “webhook” must be") as error:
         await send_test_alert(machine.settings, as_json=False, out=io.StringIO())
     assert error.value.code is ExitCode.FAILURE

@@ -37,6 +37,6 @@ def test_status_timeout_after_two_status_periods_and_a_second(period_s: int, sta
 
 def test_observer_has_the_capabilities_of_the_source_that_it_announced() -> None:
     scene = Scene()
-    for source, server in (("no such source", "gateway"), ("etcd", "member"), ("", "member")):
+    for source, server in (("no such source", "server"), ("etcd", "member"), ("", "member")):
         scene.see(connection_observation("node1", 1, scene.now_ns, ConnectionChange(Phase.LIVE, source=source)))
         assert scene.observer("node1").server == server

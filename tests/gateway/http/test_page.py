@@ -238,7 +238,7 @@ async def test_login_that_hangs_times_out(page: Page, route: Route) -> None:
     route.is_open.clear()
     await page.run(END_REQUESTS_EARLY)
     await log_in(page)
-    await page.until("document.getElementById('login-error').textContent.includes('does not respond')")
+    await page.until("document.getElementById('login-error').textContent.includes('is not responding')")
 
 
 async def test_message_that_waited_while_the_tab_slept_is_not_live(page: Page) -> None:
