@@ -113,7 +113,7 @@ def test_copied_command_finds_the_same_events(panel: TimelinePanel) -> None:
     chosen = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
     (command,) = copied(panel, "Copy as command")
     program, *arguments = shlex.split(command)
-    assert (program, parse(arguments).params["name"]) == ("helios-desktop", str(panel._history()))
+    assert (program, *parse(arguments).params["names"]) == ("helios-desktop", str(panel._history()))
     with redirect_stdout(io.StringIO()) as out:
         assert asyncio.run(run([*arguments, "--json"])) == 0
     assert [json.loads(line) for line in out.getvalue().splitlines()] == chosen
