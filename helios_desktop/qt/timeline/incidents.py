@@ -187,10 +187,10 @@ def _can_affect_writes(incident: Incident) -> bool:
 
 
 def sentence_of_incident(incident: Incident) -> tuple[str, str]:
-    """Return what happened, and how long writes were stopped by it; "" if they were not, or still are."""
+    """Return what happened, and how long writes were stopped by it if that is a clause of its own."""
     what = replace(incident, outage=None)
-    outage = incident.text().removeprefix(what.text()).removeprefix("; ")
-    return what.sentence, outage and as_sentence(outage)
+    _before, is_clause, outage = incident.text().partition(f"{what.text()}; ")
+    return (what.sentence, as_sentence(outage)) if is_clause else (incident.sentence, "")
 
 
 def explains_gap(entry: Entry, since_ns: int, until_ns: int | None) -> bool:

@@ -38,7 +38,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.changes import MAX_KEPT
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incident_model import IncidentModel
-from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text
+from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text, sentence_of_incident
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recorded import Recorded, Recording
@@ -209,6 +209,13 @@ def test_row_says_about_writes_only_what_was_observed(incidents: Incidents) -> N
         f"node1 was partitioned. Writes were stopped for {outage.text}., 41\xa0s",
         "node1 was partitioned., 41\xa0s",
     ]
+
+
+def test_duration_of_refused_writes_stays_in_its_sentence() -> None:
+    outage = Outage((0, NS), 13 * NS, 14 * NS, is_refused=True)
+    phrases = ("a full database blocks writes", "a full database blocked writes")
+    full = Incident(subject="no_space", cause="no_space", since_ns=0, until_ns=14 * NS, phrases=phrases, outage=outage)
+    assert sentence_of_incident(full) == ("A full database blocked writes for 12.0 to 14.0\xa0s.", "")
 
 
 def test_next_and_previous_incident(incidents: Incidents) -> None:
