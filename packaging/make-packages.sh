@@ -14,14 +14,14 @@ quietly() { "$@" >>"$log" 2>&1 || fail "$doing: $(tail -n 1 "$log") (details in 
 
 PYTHONPATH=packaging "${PYTHON:-python3}" -m helios_packaging.system_check package >/dev/null
 
-# A separate environment, so that no test dependency gets into a package.
+# A separate environment, so that no test dependency gets into a package. pip compiles nothing, since PyInstaller does.
 stamp=$work/venv/.locked
 wanted=$(cat packaging/app.lock packaging/tools.lock | cksum)
 if [ "$(cat "$stamp" 2>/dev/null)" != "$wanted" ]; then
     step "Setting up $work/venv"
     rm -rf "$work/venv"
     quietly "${PYTHON:-python3}" -m venv "$work/venv"
-    quietly "$work/venv/bin/python" -m pip install --require-hashes --no-deps -r packaging/app.lock -r packaging/tools.lock
+    quietly "$work/venv/bin/python" -m pip install --no-compile --require-hashes --no-deps -r packaging/app.lock -r packaging/tools.lock
     # Plugins of Qt for other platforms, and one that would add half of GTK.
     (
         cd "$work"/venv/lib/python3*/site-packages/PySide6/Qt
@@ -57,7 +57,7 @@ rm -rf dist
 mkdir dist
 step "Wheel and source of $VERSION"
 quietly hatchling build
-quietly python -m pip install --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
+quietly python -m pip install --no-compile --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
 
 step "Icons, man pages and completion"
 rm -rf "$work/files"
@@ -80,10 +80,10 @@ if command -v micromamba >/dev/null; then
         echo 'def manylinux_compatible(major, minor, _machine): return (major, minor) <= (2, 28)' \
             >"$cli/python/lib/python3.13/site-packages/_manylinux.py"
         sed -f packaging/without-qt.sed packaging/app.lock packaging/tools.lock >"$cli/lock"
-        quietly "$cli/python/bin/python" -m pip install --only-binary :all: --require-hashes --no-deps -r "$cli/lock"
+        quietly "$cli/python/bin/python" -m pip install --no-compile --only-binary :all: --require-hashes --no-deps -r "$cli/lock"
         echo "$wanted" >"$cli/.locked"
     fi
-    quietly "$cli/python/bin/python" -m pip install --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
+    quietly "$cli/python/bin/python" -m pip install --no-compile --no-deps --force-reinstall "dist/helios_desktop-$VERSION-py3-none-any.whl"
     # Otherwise, PyInstaller would take the C++ library of this machine.
     quietly env LD_LIBRARY_PATH="$PWD/$cli/python/lib" "$cli/python/bin/python" -m PyInstaller --noconfirm --distpath "$cli" \
         --workpath "$cli/pyinstaller" packaging/helios-desktop.spec

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Tests the packages in dist/: each is installed into a clean Debian, run, upgraded from an older version, and removed.
-# Called by `make package-test`, as root. SUITES sets the releases of Debian.
+# Called by `make package-test`, as root. PARTS selects what is tested; the last lines of this file list them.
 #
 # It runs in its own mount and process namespaces, so that all mounts and processes end with it.
 set -euo pipefail
@@ -282,11 +282,14 @@ mkdir "$work/packages"
 ln dist/helios-desktop_"$version"_*.deb "$work/packages/new.deb" || fail "no package of $version found: run make package"
 ln dist/helios-desktop-"$version"-*.rpm "$work/packages/new.rpm"
 make_older
-try_cli
-try_service
-for suite in ${SUITES:-bookworm trixie}; do
-    try_deb "$suite"
+parts=${PARTS:-cli service bookworm trixie rpm}
+for part in $parts; do
+    case $part in
+        cli) try_cli ;;
+        service) try_service ;;
+        rpm) try_rpm bookworm ;;
+        *) try_deb "$part" ;; # a release of Debian
+    esac
 done
-try_rpm bookworm
 rm -rf "$work/packages"
-echo "All packages can be installed, run, upgraded and removed, and the archive for servers runs on glibc 2.28. Screenshots are in build/package/test"
+echo "Passed: $parts. Screenshots are in build/package/test"
