@@ -73,7 +73,7 @@ async def open_stream(
         transport, receiver = await _open_tunnel(proxy, address, on_failure)
         if tls is not None:
             receiver = Receiver()
-            secured = await asyncio.get_running_loop().start_tls(transport, receiver, tls, server_hostname=server_name)
+            secured = await asyncio.get_running_loop().start_tls(transport, receiver, tls, **_tls_options(server_name))
             transport = secured or transport
         if receiver.is_lost or transport.is_closing():
             raise receiver.error or ConnectionResetError
@@ -95,20 +95,26 @@ def certificate_of(transport: asyncio.Transport) -> X509 | None:
 async def _connect(
     address: Address, protocol: asyncio.Protocol, tls: ssl.SSLContext | None, server_name: str
 ) -> asyncio.Transport:
-    loop, name = asyncio.get_running_loop(), server_name if tls else None
+    loop, options = asyncio.get_running_loop(), _tls_options(server_name) if tls else {}
     if not address.is_socket:
         where = await _destination(address)
-        transport, _protocol = await loop.create_connection(lambda: protocol, ssl=tls, server_hostname=name, **where)
+        transport, _protocol = await loop.create_connection(lambda: protocol, ssl=tls, **options, **where)
         return transport
     if sys.platform == "win32":
         raise OSError("unix sockets are not supported on Windows")
     path = re.sub("^@", "\0", address.host)  # Go's notation for Linux's abstract sockets
     try:
-        transport, _protocol = await loop.create_unix_connection(lambda: protocol, path, ssl=tls, server_hostname=name)
+        transport, _protocol = await loop.create_unix_connection(lambda: protocol, path, ssl=tls, **options)
     except FileNotFoundError:
         # A server deletes its socket when it stops.
         raise ConnectionRefusedError(os.strerror(errno.ENOENT)) from None
     return transport
+
+
+def _tls_options(server_name: str) -> dict[str, Any]:
+    # If it is cancelled just as the handshake ends, asyncio keeps the socket until the server replies to its close, or
+    # for 30 s. It does not accept a timeout of 0.
+    return {"server_hostname": server_name, "ssl_shutdown_timeout": sys.float_info.min}
 
 
 async def _destination(address: Address) -> dict[str, Any]:
