@@ -19,6 +19,7 @@ def main(arguments: Sequence[str]) -> int:
     parser.add_argument("--seed", type=int, default=None)
     parser.add_argument("--minutes", type=float, default=10.0)
     parser.add_argument("--verbose", action="store_true", help="print each step")
+    parser.add_argument("--untimed", action="store_true", help="a slow turn of the loop is no finding")
     options = parser.parse_args(arguments)
     os.environ.setdefault("QT_QPA_PLATFORM", "offscreen")
 
@@ -36,7 +37,7 @@ def main(arguments: Sequence[str]) -> int:
 
     async def run() -> int:
         say = (lambda line: print(line, flush=True)) if options.verbose else (lambda _line: None)
-        findings = await play(app, seed, 60 * options.minutes, say)
+        findings = await play(app, seed, 60 * options.minutes, say, is_timed=not options.untimed)
         for sentence, steps in findings.found.items():
             print(f"\n{sentence}\n  after:", *steps[-8:], sep="\n    ")
         print("reached:", ", ".join(f"{name} {count}×" for name, count in findings.reached.items()))

@@ -60,15 +60,13 @@ class Findings:
         self.found.setdefault(sentence, tuple(self.steps))
 
 
-async def play(
-    app: QApplication, seed: int, lasts_s: float, say: Callable[[str], None] = lambda line: None
-) -> Findings:
+async def play(app: QApplication, seed: int, lasts_s: float, say: Callable[[str], None], *, is_timed: bool) -> Findings:
     """Play for so many seconds of the loop's time; the same seed does the same as long as it sees the same."""
     findings = Findings()
     loop = asyncio.get_running_loop()
     with _homeless() as home, _listening(findings, loop):
         before = _alive()
-        pulse = Pulse(lambda hang: findings.add(_words(hang)))
+        pulse = Pulse(lambda hang: findings.add(_words(hang)) if is_timed else None)
         beating = asyncio.create_task(pulse.run(), name="pulse")
         async with _program(app, home, random.Random(f"{seed} faults")) as (window, wire):
             troubles = asyncio.create_task(_trouble(wire, random.Random(f"{seed} wire"), findings), name="troubles")
