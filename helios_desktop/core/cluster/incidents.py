@@ -37,6 +37,8 @@ _EFFECT_NS: Final = 30 * NS
 """An effect belongs to a cause that began or ended within this time."""
 _RECONNECT_NS: Final = 35 * NS
 """After this time, a member's own server should be connected again, and has shown whether its process restarted."""
+_BRIEF_NS: Final = 10 * NS
+"""Packet loss cuts a member off for less than this."""
 _FOUND_NS: Final = 4 * NS
 """What seems to begin this soon after the first status can be older."""
 _AVERAGE_FADES_NS: Final = 60 * NS
@@ -110,6 +112,13 @@ def _scope(cause: str) -> Scope:
 
 def _rank(cause: str) -> int:
     return RULES[cause].rank if cause in RULES else _UNEXPLAINED_RANK
+
+
+def _are_network_symptoms(incident: Incident, finding: Finding) -> bool:
+    """Return whether both can come from a network that loses packets, which cuts off now one member, now another."""
+    old, new = RULES[incident.cause], RULES[finding.cause]
+    is_unsettled = old.disturbs or (new.disturbs and incident.is_probable)
+    return old.is_about_network and new.is_about_network and is_unsettled
 
 
 class _Grouping:
@@ -218,8 +227,10 @@ class _Grouping:
             finding.is_probable and finding.level is Health.HEALTHY
         )
         is_symptom = is_vague and all(self._facts.evidence.is_running(one, incident.since_ns) for one in finding.nodes)
-        is_disturbed = incident.until_ns is None and RULES[incident.cause].disturbs
-        if is_disturbed and (RULES[finding.cause].disturbs or is_symptom):
+        old, new = RULES[incident.cause], RULES[finding.cause]
+        if incident.until_ns is None and old.disturbs and (new.disturbs or is_symptom):
+            return True
+        if incident.until_ns is None and _are_network_symptoms(incident, finding):
             return True
         is_alike = (
             incident.cause == finding.cause or max(map(_rank, (incident.cause, finding.cause))) >= _UNEXPLAINED_RANK
@@ -406,10 +417,14 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
         )
     if incident.cause in RULES and RULES[incident.cause].disturbs and (is_guess or _is_too_late(finding, incident)):
         return False  # what was measured explains more
+    if _is_passing_cut(finding, incident, facts):
+        return False
     if rank < old_rank:
         return not (is_guess and not incident.is_probable and old_rank < _UNEXPLAINED_RANK)
     if _scope(finding.cause) is Scope.EFFECT:
         return False
+    if incident.cause == "partitioned" and incident.back_ns is not None and _are_network_symptoms(incident, finding):
+        return True  # the member is back, but the network is not well
     if rank == old_rank < _SERIES_RANK:
         # An attempt to repair a member can leave it with another reason not to start.
         return not any(one.cause == incident.cause for one in facts.state.health.findings)
@@ -419,6 +434,14 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
         return not is_present and finding.level is not Health.HEALTHY and incident.back_ns is None
     is_lost = any(facts.members[node].is_lost for node in finding.nodes if node in facts.members)
     return incident.is_probable and rank < _UNEXPLAINED_RANK and (is_guess or (is_lost and not finding.is_probable))
+
+
+def _is_passing_cut(finding: Finding, incident: Incident, facts: Facts) -> bool:
+    """Return whether a member is cut off only for a moment, in a network that had already failed for others."""
+    if finding.cause != "partitioned" or incident.cause not in RULES or not _are_network_symptoms(incident, finding):
+        return False
+    is_wider = not set(incident.nodes) <= set(finding.nodes)
+    return is_wider and (finding.since_ns or 0) > max(incident.since_ns + TOGETHER_NS, facts.now_ns - _BRIEF_NS)
 
 
 def _is_too_late(finding: Finding, incident: Incident) -> bool:

@@ -84,7 +84,7 @@ def judge_incidents(
     """
     is_found = bool(final)
     changes = {
-        f"leadership moved from {old} to {new}" if old != new else f"{new} was elected again"
+        f"leadership moved from {old} to {new}" if old != new else f"the members elected {new} again"
         for old, new in pairwise(leaders)
     }
     # At first, the cause can be unknown. A change of the leader claims none.

@@ -21,12 +21,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
     earlier = [span for span in facts.state.leaderships[-20:] if elected and span.since_ns < elected[-1].since_ns]
     if earlier:
         old, new = earlier[-1].leader, elected[-1].leader
-        detail = f"leadership moved from {old} to {new}" if old != new else f"{new} was elected again"
+        detail = f"leadership moved from {old} to {new}" if old != new else f"the members elected {new} again"
         since_ns = elected[-1].since_ns
         # What led to the election began with the pause of the writes.
         if (paused_ns := facts.outage_since_ns) is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
             since_ns = paused_ns
-        yield Finding(text=as_sentence(detail, new), level=Health.HEALTHY, since_ns=since_ns, detail=detail)
+        yield Finding(text=as_sentence(detail), level=Health.HEALTHY, since_ns=since_ns, detail=detail)
 
 
 RULE = Rule(

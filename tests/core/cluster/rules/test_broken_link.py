@@ -1,5 +1,7 @@
 """Links between members that run and take part."""
 
+import pytest
+
 from helios_desktop.core.cluster.health import Health, Writes
 from tests.core.cluster.polled import PolledCluster
 
@@ -67,3 +69,20 @@ def test_links_are_not_well_again_before_the_elections_end() -> None:
     cluster.run(30)
     (incident,) = cluster.incidents
     assert (incident.until_ns or 0) > elected_ns
+
+
+@pytest.mark.parametrize(("cut_s", "story"), [(7, ("broken_link", "bc", True)), (25, ("partitioned", "d", True))])
+def test_member_that_is_cut_off_after_links_failed_names_their_incident_only_if_that_lasts(
+    cut_s: int, story: tuple[str, str, bool]
+) -> None:
+    cluster = PolledCluster(size=5, calm_s=20)
+    cluster.change("b", cut="c")
+    cluster.run(16)
+    cluster.change("b", cut="")
+    cluster.run(2)
+    cluster.change("d", cut="abce", leader="", syncs=0, commits=False)
+    cluster.run(cut_s)
+    assert ("partitioned", "d") in cluster.found
+    cluster.change("d", cut="", leader="a", syncs=10, commits=True)
+    cluster.run(40)
+    assert cluster.story == [story]

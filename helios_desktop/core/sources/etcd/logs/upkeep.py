@@ -48,7 +48,7 @@ def election_faults(
             )
         elif not lost.overlap("" if _has_lost_quorum(one.old) else old_name, since_ns, new.since_ns):
             evidence += [stay.left for stay in one.old.last_stays if stay.left][:2]
-            detail = detail if old_name != new_name else f"{new_name} was elected again"
+            detail = detail if old_name != new_name else f"the members elected {new_name} again"
             text = f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped."
             if (own := one.old.own) and own.left and is_deposed(own):
                 text = f"{past.name(own.left.peer)} responded with a higher term, which forced an election."
