@@ -274,7 +274,7 @@ class EventCounters:
         elif state.leaderships:
             parts.append(f"{state.leaderships[-1].leader} was leader in term {state.leaderships[-1].term}")
         if state.outages:
-            longest = max(state.outages, key=lambda outage: (outage.shortest_ns, outage.longest_ns or 0))
+            longest = max(state.outages, key=lambda outage: outage.weight)
             parts.append(longest.phrase + longest.among(len(state.outages)))
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
             parts.append(f"{duration_text(without_data_ns)} without data")

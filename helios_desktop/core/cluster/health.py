@@ -104,6 +104,7 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     since_ns: when it began, or the time of the last report before that; None for now
     detail:   what was measured, in a few words; value: the number in it
     severity: of its alert, if that does not follow from `level`
+    lingers_ns: as in `Rule`, if it depends on what was found
     clues:    what its incident keeps as evidence; by default `text` and `evidence`
     phrases:  see `Incident`
     label:    see `MemberHealth`
@@ -118,6 +119,7 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     detail: str = ""
     value: float | None = None
     severity: Severity | None = None
+    lingers_ns: int = 0
     clues: tuple[Clue, ...] = ()
     cause: str = ""
     headline: str = ""

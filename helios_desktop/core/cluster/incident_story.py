@@ -128,7 +128,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
 
     incident: from any of its events, best the last one. If `state` has a later version, that is used
     state:    the present one, or any other that knows the addresses of the members
-    last_ns:  if its end was not recorded: until when it lasted at least, as in `IncidentRow`
+    last_ns:  if its end was not recorded: when it was last found, as in `IncidentRow`
     """
     lasting = next((one for one in state.open_incidents if one.key == incident.key), None)
     incident = lasting if lasting is not None and incident.until_ns is None else incident
@@ -138,7 +138,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         incident = replace(incident, outage=replace(outage, lasted_ns=max([outage.lasted_ns, *same])))
     since_ns, over_ns = incident.since_ns, incident.over_ns
     is_lasting = incident is lasting and over_ns is None
-    until_ns = max(since_ns, over_ns or (state.now_ns if is_lasting else last_ns or since_ns))
+    until_ns = max(since_ns, state.now_ns) if is_lasting else incident.lasted_until_ns(last_ns or since_ns)
     margin_ns = max(until_ns - since_ns, (MIN_RANGE_NS - (until_ns - since_ns)) // 2)
     rule = RULES.get(incident.cause)
     title = incident.phrases[not is_lasting].replace("{duration}", "").removesuffix(f" ({incident.detail})")
@@ -189,13 +189,14 @@ def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
     length = age_text((until_ns // NS - incident.since_ns // NS) * NS)  # so that it fits the times of the period
     if _is_hindsight(incident):
         return f"for up to {length}"
-    if incident.over_ns and incident.times == 1 and _has_other_symptoms(incident):
-        return f"for about {length}"
+    span = f"for {length}" if is_end_known and incident.is_begin_seen else f"for at least {length}"
+    if _has_other_symptoms(incident) and (incident.over_ns or not is_end_known):
+        return f"with symptoms {span}"  # the cause can have ended much earlier
     if not (is_end_known and incident.is_begin_seen):
-        return f"for at least {length}"
+        return span
     if incident.is_planned and "{duration}" not in incident.phrases[1] and incident.over_ns:
         return f"within {length}"
-    return f"for {length}" if incident.times == 1 else f"on and off for {length}"
+    return span if incident.times == 1 else f"on and off {span}"
 
 
 def _is_hindsight(incident: Incident) -> bool:

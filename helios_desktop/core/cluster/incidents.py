@@ -103,7 +103,8 @@ def _gist(incident: Incident) -> tuple[object, ...]:
     writes = is_slow, is_disturbed and incident.wrote  # either ends "Writes continued"
     what = incident.cause, incident.nodes, incident.severity, incident.is_probable, incident.new_leader
     ended_ns = incident.outage.ended_ns if incident.is_logged and incident.outage else None
-    return *what, writes, ended_ns, incident.back_ns is None
+    restarts = incident.value if incident.cause == "crash_loop" else None
+    return *what, writes, ended_ns, restarts, incident.back_ns is None
 
 
 def _scope(cause: str) -> Scope:
@@ -322,7 +323,7 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     can_write = is_condition or incident.outage is None or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
     if not (facts.evidence.valid and can_write and all(rule.can_see(facts, node) for node in nodes)):
         return incident
-    back_ns = incident.back_ns or max(state.now_ns - rule.lingers_ns, incident.since_ns)
+    back_ns = incident.back_ns or max(state.now_ns - incident.lingers_ns, incident.since_ns)
     if any(one.kind == "restarted" and one.node in nodes and one.after_ns > back_ns for one in state.changes):
         back_ns = state.now_ns  # it was down again, too briefly to be seen
     if rule.disturbs and rule.is_about_network and incident.outage is not None and state.outages:
@@ -333,7 +334,8 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     settle_s = _SETTLE_S[min(incident.times, len(_SETTLE_S)) - 1]
     if incident.times == 1 and is_condition:
         settle_s = _CONDITION_SETTLE_S
-    if findings or state.now_ns - back_ns < settle_s * NS + rule.lingers_ns or _awaits_uptime(incident, back_ns, facts):
+    is_settled = state.now_ns - back_ns >= settle_s * NS + incident.lingers_ns
+    if findings or not is_settled or _awaits_uptime(incident, back_ns, facts):
         return replace(incident, back_ns=back_ns)
     ending = Ending.RESTARTED if has_restarted and not is_condition else Ending.RECOVERED
     if rule.is_permanent:
@@ -401,6 +403,7 @@ def _with_cause(incident: Incident, findings: Sequence[Finding], facts: Facts) -
         was_leader=incident.was_leader and nodes >= set(incident.nodes),
         detail=best.detail,
         value=best.value,
+        lingers_ns=0 if incident.is_logged else best.lingers_ns or rule.lingers_ns,
         # An effect that was seen before its cause has not come back.
         back_ns=incident.back_ns if is_same or _scope(incident.cause) is not Scope.EFFECT else None,
     )
@@ -495,7 +498,7 @@ def _with_outage(incident: Incident, state: ClusterState, *, has_effect: bool) -
     outage = incident.outage
     if has_effect or (outage is not None and outage.ended_ns is None):
         own = [one for one in state.outages[-100:] if (one.ended_ns or state.now_ns) >= incident.since_ns]
-        outage = max(own, key=lambda one: (one.ended_ns is None, one.shortest_ns), default=outage)
+        outage = max(own, key=lambda one: (one.ended_ns is None, one.weight), default=outage)
         incident = replace(incident, outage=outage, outages=max(incident.outages, len(own)))
     restarted = {one.node for one in state.changes if one.kind == "restarted" and one.at_ns >= incident.since_ns}
     if outage is not None and not outage.is_proved and incident.nodes and restarted.issuperset(incident.nodes):

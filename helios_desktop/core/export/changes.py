@@ -221,7 +221,7 @@ def _leadership_text(leadership: LeadershipSummary) -> str:
     if leadership.elections > 1:
         parts.append(f"{count_text(leadership.elections)} changes")
     if leadership.outages:
-        longest = max(leadership.outages, key=lambda outage: outage.shortest_ns)
+        longest = max(leadership.outages, key=lambda outage: outage.weight)
         parts.append(f"no leader{longest.for_text}{longest.among(len(leadership.outages))}")
     return ", ".join(parts)
 

@@ -70,6 +70,14 @@ class Outage(Struct, frozen=True, gc=False):
         return max(self.shortest_ns, self.ended_ns - self.began_ns[0])
 
     @property
+    def weight(self) -> tuple[bool, int]:
+        """Orders outages. Only the range with the highest upper limit is sure to contain the longest duration.
+
+        But a pause that is only possible must not hide an outage that is certain.
+        """
+        return self.shortest_ns >= NOTICEABLE_S * NS, self.longest_ns or self.shortest_ns
+
+    @property
     def text(self) -> str:
         """Its duration: `0.9 to 2.1 s`, `up to 2.1 s`, or `at least 14 s` while it lasts. Rounded outwards."""
         step_ns = NS // 10 if (self.longest_ns or self.shortest_ns) < 60 * NS else NS
@@ -167,6 +175,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     detail:       what was measured, such as `p99 WAL fsync up to 480 ms`; value: the number in it, if it has one
     times:        how often it came back soon after it seemed to be over, plus one
     back_ns:      while it is open: since when it has seemed to be over
+    lingers_ns:   for how long its cause is still found after it is over
     is_begin_seen: False if `since_ns` is only when it was first seen, so that it may be older
     slow_s, unknown_s: for how many seconds writes were slow, and for how many it is unknown whether they worked
     saw_outage:   writes were stopped while it lasted, also if that belongs to another incident
@@ -194,6 +203,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     value: float | None = None
     times: int = 1
     back_ns: int | None = None
+    lingers_ns: int = 0
     is_begin_seen: bool = True
     slow_s: int = 0
     unknown_s: int = 0
@@ -215,6 +225,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     def over_ns(self) -> int | None:
         """When it was over, or since when it has seemed to be; None while it lasts."""
         return self.until_ns or self.back_ns
+
+    def lasted_until_ns(self, found_ns: int) -> int:
+        """Return when it was over, or else until when it certainly lasted if it was still found at `found_ns`."""
+        return max(self.since_ns, self.over_ns or found_ns - self.lingers_ns)
 
     @property
     def is_countdown(self) -> bool:

@@ -17,7 +17,7 @@ class IncidentRow(Struct, frozen=True):
 
     begun:   the first event about it
     at_ns:   when it began
-    last_ns: if it is not over, it lasted at least until then
+    last_ns: if it is not over, it was still found then
     """
 
     event: Event
@@ -30,8 +30,7 @@ class IncidentRow(Struct, frozen=True):
     @property
     def duration_ns(self) -> int:
         """How long it lasted, at least."""
-        until_ns = self.incident.over_ns or self.last_ns
-        return max(0, until_ns - self.incident.since_ns)
+        return self.incident.lasted_until_ns(self.last_ns) - self.incident.since_ns
 
 
 def incident_rows(events: Iterable[Event], ends_ns: Iterable[int]) -> list[IncidentRow]:

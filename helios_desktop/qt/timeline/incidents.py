@@ -139,7 +139,7 @@ def incident_entries(
             writes = state.health.writes_text
         else:
             # If recording stopped before its end, it lasted at least until then.
-            incident = replace(incident, until_ns=incident.over_ns or row.last_ns)
+            incident = replace(incident, until_ns=incident.lasted_until_ns(row.last_ns))
             writes = incident.writes_text
         strong, outage = sentence_of_incident(incident)
         # A condition, such as a certificate that expires, lasts for days and causes none of the changes meanwhile.

@@ -185,7 +185,10 @@ class IncidentController:
             # Nothing can follow the end of the logs, so the room is used for the time before.
             excess_ns = max(0, range_ns[1] - max(replay.last_ns, story.span_ns[1]) - NS)
             range_ns = range_ns[0] - excess_ns, range_ns[1] - excess_ns
-        return IncidentFocus(story.incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
+        incident = story.incident
+        if self._is_past and self._last_ns and incident.lingers_ns and incident.over_ns is None:
+            incident = replace(incident, back_ns=story.span_ns[1])  # so that its lane is as long as its title says
+        return IncidentFocus(incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
 
     def _behind_headline(self) -> Incident | None:
         """Return the open incident of the most important problem, or of its cause."""

@@ -185,9 +185,9 @@ class PolledCluster(Scene):
         values |= {
             name: member.measured[one.field] for name, one in metrics.FIELDS.items() if one.field in member.measured
         }
-        return metrics.Scrape(
-            member.took_ms, values, 2_000 if self._seconds else None, self._seconds - member.started_s
-        )
+        uptime_s = self._seconds - member.started_s
+        interval_ms = 2_000 if self._seconds else None
+        return metrics.Scrape(member.took_ms, values, interval_ms, uptime_s, has_restarted=uptime_s < 2)
 
     @property
     def found(self) -> list[tuple[str, str]]:

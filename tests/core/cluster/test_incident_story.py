@@ -243,8 +243,22 @@ def test_end_of_a_hung_disk_is_not_claimed_if_slow_disks_kept_the_incident_open(
     incident = Incident(subject="", cause="disk_hangs", since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
     clue = Clue(kind="slow_disk:count", text="4 of its 86 backend commits within 32 s are slow.")
     story = incident_story(replace(incident, clues=(clue,)), ClusterState(), UTC)
-    assert (story.duration.split(), story.marks[-1].what) == (["for", "about", "8", "s"], "The last symptom ended")
+    assert (story.duration, story.marks[-1].what) == ("with symptoms for 8\xa0s", "The last symptom ended")
     assert story.evidence[0].what == "4 of its 86 backend commits within 32 s were slow."
+
+
+@pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
+def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(name: str) -> None:
+    repair_s = next(mark.at for mark in lab_incidents(name)[0].marks if mark.phase == "repair")
+    (story,) = recorded_stories(name)
+    assert story.incident.slow_s < repair_s + 2
+    assert story.duration.startswith("with symptoms") or story.span_ns[1] - story.span_ns[0] < (repair_s + 2) * NS
+
+
+def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
+    (story,) = recorded_stories("crash-loop")
+    assert story.incident.detail == "7 restarts"
+    assert "restarted 7 times" in story.evidence[0].what
 
 
 def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:

@@ -69,3 +69,9 @@ def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
 def test_duration_of_an_outage_contains_the_truth(lasted_ms: int, ended_ms: int | None, text: str) -> None:
     outage = Outage((0, NS), lasted_ms * 10**6, ended_ms and ended_ms * 10**6)
     assert outage.text.replace("\xa0", " ") == text
+
+
+def test_longest_outage_has_the_highest_upper_limit_unless_that_hides_a_certain_one() -> None:
+    brief, vague = Outage((0, NS), 2 * NS, 3 * NS), Outage((0, 0), 0, 20 * NS)
+    certain = Outage((0, NS), 16 * NS, 17 * NS)
+    assert brief.weight < vague.weight < certain.weight

@@ -5,6 +5,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Observation, Phase
+from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.polled import PolledCluster
 
 
@@ -92,3 +93,17 @@ def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago
     cluster.change("c", sync_ms=300)
     cluster.run(8)
     assert cluster.story == [("disk_hangs", "c", True), ("slow_disk", "c", False)]
+
+
+@pytest.mark.parametrize("interval_s", [6, 40, 120])
+def test_crash_loop_ends_with_its_last_restart(interval_s: int) -> None:
+    cluster = PolledCluster(calm_s=10)
+    for count in range(1, 5):
+        cluster.run(interval_s)
+        cluster.change("c", started_s=10 + count * interval_s)
+    last_ns = cluster.state.now_ns
+    cluster.run(2 * interval_s + 90)
+    loop = cluster.incidents[-1]
+    assert loop.cause == "crash_loop"
+    assert loop.until_ns is not None
+    assert 0 <= loop.until_ns - last_ns <= 4 * NS

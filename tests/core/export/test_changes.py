@@ -82,7 +82,7 @@ def test_leader_row_has_leader_changes_in_between() -> None:
         scene.beat(leader, term)
     row = rows_of(before, viewed(scene))["Leader", ""]
     assert (row.before, row.after) == ("node1", "node1")
-    assert row.how == f"2 changes, no leader for {scene.state.outages[0].text} (longest of 2 interruptions)"
+    assert row.how == "2 changes, no leader for up to 4.0\xa0s (longest of 2 interruptions)"  # the other took 2 s
 
 
 def test_each_field_has_a_name() -> None:

@@ -21,11 +21,15 @@ def _find(facts: Facts) -> Iterator[Finding]:
             continue
         first, last = restarts[0], restarts[-1]
         interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
-        if member.is_lost or facts.now_ns - last.at_ns < max(_STEADY_NS, 2 * interval_ns):
+        enough_until_ns = restarts[-CRASH_LOOP_RESTARTS].at_ns + CRASH_LOOP_NS
+        lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), enough_until_ns - last.at_ns)
+        if member.is_lost or facts.now_ns - last.at_ns < lingers_ns:
             count = len(restarts)
             text = f"{node} was restarted {count} times within {CRASH_LOOP_NS // NS // 60} minutes."
             detail = f"{count} restarts"
-            yield Finding(nodes=(node,), text=text, since_ns=first.after_ns, detail=detail, value=count)
+            yield Finding(
+                nodes=(node,), text=text, since_ns=first.after_ns, detail=detail, value=count, lingers_ns=lingers_ns
+            )
 
 
 RULE = Rule(
