@@ -42,7 +42,7 @@ fi
 # The environment only grows: each purpose leaves its lock there when it is done.
 part=$venv/$purpose$qt.lock
 if [ ! -f "$part" ]; then
-    echo "Setting up $venv for make $purpose (once) …"
+    echo "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. This takes a minute or two, once …"
     [ -n "$qt" ] && filter=/dev/null || filter=packaging/without-qt.sed
     compile=--compile
     case $purpose in

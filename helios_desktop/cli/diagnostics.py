@@ -25,6 +25,7 @@ from msgspec.structs import replace
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.config.toml_file import FileError, read_config_text
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.journal.retention import GIB, free_bytes
@@ -34,7 +35,13 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check_results import Outcome, Verdict, note, ok, skipped
 from helios_desktop.core.system.files import size_of
-from helios_desktop.core.system.system_libraries import HOW_TO_GET_QT, install_command, missing_libraries, package_here
+from helios_desktop.core.system.system_libraries import (
+    HOW_TO_GET_QT,
+    display_problem,
+    install_command,
+    missing_libraries,
+    package_here,
+)
 from helios_desktop.core.system.version import DISTRIBUTION, program_version
 
 PROBE_OPTION: Final = "--probe-display"
@@ -132,6 +139,7 @@ class QtFacts(Struct, frozen=True, kw_only=True):
     font_problem: str = ""
     draws: bool = False
     failure: str = ""
+    display_problem: str = ""
 
 
 class Machine(Struct, frozen=True):
@@ -230,7 +238,10 @@ def probe_qt() -> QtFacts:
     Takes about a second, so call it in a thread.
     """
     facts = _run_probe()
-    return facts if facts.qt else replace(facts, libraries=missing_libraries())
+    if facts.qt:
+        return facts
+    libraries = missing_libraries()
+    return replace(facts, libraries=libraries, display_problem="" if libraries else display_problem())
 
 
 def _run_probe() -> QtFacts:
@@ -262,6 +273,8 @@ def _check_qt(facts: QtFacts) -> Verdict:
             "all other commands work.",
             " ".join(advice),
         )
+    if facts.display_problem:
+        return _failed(facts.display_problem, "Check that it is running, or unset DISPLAY to use the terminal.")
     if facts.failure:
         return _failed(f"Qt crashed: {facts.failure}", "Set QT_QPA_PLATFORM to xcb or wayland, or reinstall Qt.")
     return ok(f"Qt {facts.qt}, platform “{facts.platform}”.")
@@ -322,6 +335,10 @@ def _check_ssh() -> Verdict:
 
 
 def _check_settings(file: SettingsFile, saved_clusters: SavedClusters) -> Verdict:
+    try:
+        read_config_text(file.path)
+    except FileError as error:
+        return note(f"{file.path.name} is ignored: {error.reason}")
     _settings, mistakes = file.read()
     if mistakes:
         lines = ", ".join(str(line) for line in sorted({mistake.line for mistake in mistakes}))

@@ -98,7 +98,8 @@ def command(context: click.Context, /, **options: Any) -> None:
     """Run a recorder for real Raft clusters, or the demo server.
 
     With --cluster, this is a recorder: it watches and records etcd or Helios clusters, sends alerts, and serves them to
-    Helios Desktop, browsers and Prometheus. Without it, this is the demo server, which serves a simulated cluster.
+    Helios Desktop, browsers and Prometheus. Without it, this is the demo server, which serves a simulated Helios
+    cluster, and prints its addresses and accounts.
 
     The options from --user to --allow-plain-text apply to the connection to each real cluster. `helios-gateway user`
     manages the accounts.

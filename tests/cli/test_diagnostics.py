@@ -154,3 +154,9 @@ async def test_sqlite_without_fts5_is_named(machine: Machine) -> None:
     result = (await results_by_step(machine))[DiagnosticStep.VERSIONS]
     assert result.outcome is Outcome.FAILED
     assert "with FTS5" in result.text
+
+
+async def test_settings_that_cannot_be_read_are_no_error_in_a_line(machine: Machine) -> None:
+    machine.settings.path.mkdir(parents=True)
+    result = (await results_by_step(machine))[DiagnosticStep.SETTINGS]
+    assert "settings.toml is ignored: cannot read the file" in result.text

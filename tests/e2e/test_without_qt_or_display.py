@@ -114,6 +114,8 @@ def test_unreachable_x_server_is_an_error_and_not_a_crash(tmp_path: Path) -> Non
     code, _, err = run(["-c", WITH_LIBRARIES, ""], {"DISPLAY": ":32123"}, tmp_path)
     assert (code, err.count("\n")) == (1, 1)
     assert "Cannot connect to the display :32123" in err
+    _, out, _ = run(["-c", WITH_LIBRARIES, "", "doctor"], {"DISPLAY": ":32123"}, tmp_path)
+    assert "Cannot connect to the display :32123" in out
 
 
 WITHOUT_PASSWD_ENTRY = """

@@ -87,7 +87,10 @@ async def command(
     since: Instant | None,
     until: Instant | None,
 ) -> int:
-    """Print the events of a cluster or a recording, one line per event."""
+    """Print the events of a cluster or a recording, one line per event.
+
+    The sign ƒ marks an event that no server sent: it was inferred from their reports.
+    """
     if as_json and is_raw:
         raise click.UsageError("use either --json or --raw, not both.")
     if notifies and source.recording is not None:

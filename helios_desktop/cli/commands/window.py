@@ -1,6 +1,5 @@
 """`helios-desktop [SOURCE]`: opens the window, or shows the cluster in the terminal if there can be no window."""
 
-import ctypes
 import difflib
 import os
 import re
@@ -25,10 +24,10 @@ from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.system_libraries import (
     HOW_TO_GET_QT,
+    display_problem,
     has_display,
     install_command,
     missing_libraries,
-    qt_platform,
 )
 from helios_desktop.core.system.version import PROGRAM, version_line
 
@@ -219,20 +218,10 @@ def _why_no_window() -> str:
     if missing := missing_libraries():
         sentence = f"The window needs system libraries that are missing: {', '.join(missing)}."
         return f"{sentence} To install them: {install_command(missing.values())}"
-    if not _can_connect_to_x11():
-        return f"Cannot connect to the display {os.environ.get('DISPLAY', '')}. Check that it is running."
+    if problem := display_problem():
+        return f"{problem} Check that it is running."
     try:
         import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - only to see whether it can be loaded
     except ImportError as error:
         return f"Cannot load Qt: {error}. Reinstall Helios Desktop."
     return ""
-
-
-def _can_connect_to_x11() -> bool:
-    """Return False if the window needs an X server and there is none."""
-    if sys.platform != "linux" or not qt_platform().startswith("xcb"):
-        return True
-    xcb = ctypes.CDLL("libxcb.so.1")
-    xcb.xcb_connect.restype = ctypes.c_void_p
-    # The connection stays open: an X server without any client may reset, and refuses connections meanwhile.
-    return not xcb.xcb_connection_has_error(ctypes.c_void_p(xcb.xcb_connect(None, None)))

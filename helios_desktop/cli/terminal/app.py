@@ -15,7 +15,7 @@ from textual.widget import Widget
 from helios_desktop.cli.exit_codes import StopReason
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.moment import MAX_ROWS, Moment, Moments
-from helios_desktop.cli.terminal.page import RANGES, Choices, Mode, listed, next_fault, page, selected_row
+from helios_desktop.cli.terminal.page import RANGES, Choices, Mode, listed, next_fault, page, present_row, selected_row
 from helios_desktop.core.system.version import PROGRAM
 
 REFRESH_S: Final = 1.0
@@ -137,9 +137,10 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         choices = self._choices
         if choices.mode == "overview":
             incidents = listed(self._shown)
-            chosen = incidents[max(0, min(selected_row(self._shown, choices) + rows, len(incidents) - 1))]
-            # At the top, the selection follows the newest incident.
-            choices.selected = None if chosen is None or chosen is incidents[0] else chosen.key
+            row = max(0, min(selected_row(self._shown, choices) + rows, len(incidents) - 1))
+            # Back at the present problem, the selection follows it again.
+            chosen = None if row == present_row(self._shown) else incidents[row]
+            choices.selected = None if chosen is None else chosen.key
         else:
             choices.scroll += rows
         self.repaint()
@@ -153,7 +154,7 @@ class TerminalView(App[StopReason], inherit_bindings=False):
             # A newer incident must not replace the one that is being read.
             chosen = listed(self._shown)[row]
             choices.selected = None if chosen is None else chosen.key
-        elif row == 0:
+        elif row == present_row(self._shown):
             choices.selected = None
         self.repaint()
 

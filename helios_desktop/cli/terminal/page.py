@@ -84,7 +84,15 @@ def listed(moment: Moment) -> list[Incident | None]:
 
 def selected_row(moment: Moment, choices: Choices) -> int:
     """Return the position of the selection in `listed`."""
-    return next((row for row, one in enumerate(listed(moment)) if one and one.key == choices.selected), 0)
+    chosen = (row for row, one in enumerate(listed(moment)) if one and one.key == choices.selected)
+    return next(chosen, present_row(moment))
+
+
+def present_row(moment: Moment) -> int:
+    """Return the row that is selected until the user chooses one: the worst problem that lasts, or else the first."""
+    rows, open_incidents = listed(moment), moment.state.open_incidents
+    lasting = {row: one for row, one in enumerate(rows) if one in open_incidents and one and one.over_ns is None}
+    return max(lasting, key=lambda row: lasting[row].severity) if lasting and rows[0] is not None else 0
 
 
 def next_fault(moment: Moment, choices: Choices) -> tuple[str, dict[str, str]] | None:

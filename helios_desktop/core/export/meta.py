@@ -301,9 +301,9 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
         parts.append(plural(gaps, "gap"))
     is_polled = observer.capabilities.is_own_process  # all its messages are responses
     if not is_polled:
-        parts.append(f"{counters.pushed} pushed")
+        parts.append(plural(counters.pushed, "notification"))
     if counters.inferred:  # only changes that the gateway should have pushed, so fewer than there are inferred events
-        parts.append(f"{counters.inferred} inferred without a notification")
+        parts.append(f"{plural(counters.inferred, 'change')} inferred without one")
     if counters.rest_responses and not is_polled:
         parts.append(plural(counters.rest_responses, "REST response"))
     if observer.clock_offset_ns is not None:

@@ -54,6 +54,17 @@ def qt_platform() -> str:
     return os.environ.get("QT_QPA_PLATFORM") or default
 
 
+def display_problem() -> str:
+    """Return a sentence if the window needs an X server that does not respond, otherwise "". It needs libxcb."""
+    if sys.platform != "linux" or not qt_platform().startswith("xcb"):
+        return ""
+    xcb = ctypes.CDLL("libxcb.so.1")
+    xcb.xcb_connect.restype = ctypes.c_void_p
+    # The connection stays open: an X server without any client may reset, and refuses connections meanwhile.
+    has_failed = xcb.xcb_connection_has_error(ctypes.c_void_p(xcb.xcb_connect(None, None)))
+    return f"Cannot connect to the display {os.environ.get('DISPLAY', '')}." if has_failed else ""
+
+
 def missing_libraries() -> dict[str, str]:
     """Return the missing libraries that Qt needs with the current environment, and the package of each."""
     if sys.platform != "linux":

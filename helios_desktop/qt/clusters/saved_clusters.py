@@ -16,7 +16,6 @@ from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
 from helios_desktop.core.model.sentences import plural
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of
 from helios_desktop.qt.style.icons import draw_symbol
@@ -159,9 +158,9 @@ class SavedClusterRow(RowButton):
             symbol = _SYMBOLS.get(history.level, "warning")
             headline = "Was healthy" if history.level is Health.HEALTHY else history.headline
             state = headline, f"{age_text(now_ns - history.seen_ns)} ago"
-            days = 1 + (history.seen_ns - history.first_ns) // (86_400 * NS)
+            length = age_text(history.seen_ns - history.first_ns)
             opened = f"Opened {day_text(history.opened_ns, now_ns, self._view.times)}"
-            self._opened = opened, f"{plural(days, 'day')} recorded, {size_text(history.size_bytes)}"
+            self._opened = opened, f"{length} of history, {size_text(history.size_bytes)}"
         if not self.needs_login:
             self._symbol, self._state = symbol, state
         self._update()

@@ -537,6 +537,7 @@ class MainWindow(QMainWindow):
         """Return the actions of all parts."""
         return (
             *self._connect_controller.create_actions(),
+            *self._start_controller.create_actions(),
             *self._connection_actions.create_actions(),
             *self.history_controller.create_actions(),
             *self.panels.timeline.create_actions(),

@@ -14,6 +14,7 @@ from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import add_recording
+from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.host import AppInterface
@@ -64,8 +65,13 @@ class StartController:
         page.discard_requested.connect(self._discard)
         page.recording_requested.connect(replay_controller.ask)
         page.file_requested.connect(replay_controller.open)
-        page.example_requested.connect(lambda: self._tasks.start(self._open_example()))
+        page.example_requested.connect(self._show_example)
         page.settings.clicked.connect(settings_controller.show_settings)
+
+    def create_actions(self) -> tuple[Action, ...]:
+        """Return the action for the example, which the page offers only until a cluster is saved."""
+        text = "Open the e&xample of an etcd incident"
+        return (Action("recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk"),)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:
         """List the saved clusters, or why they cannot be read."""
@@ -94,6 +100,9 @@ class StartController:
     def _discard(self, saved_cluster: SavedCluster) -> None:
         self._host.discard(saved_cluster)
         self._list_saved_clusters()
+
+    def _show_example(self) -> None:
+        self._tasks.start(self._open_example())
 
     async def _open_example(self) -> None:
         try:

@@ -18,7 +18,9 @@ def test_only_gateways_that_sent_data_have_a_line() -> None:
     scene.phase("gw1:8443", Phase.POLLING, Cause.SOCKET_BLOCKED)
     scene.phase("gw2:8443", Phase.BACKOFF, Cause.REFUSED)
     scene.rest("gw1:8443", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
-    assert quality_lines(scene.state) == ["gw1:8443 (node1): 0 messages, about 0 dropped, 0 pushed, 1 REST response"]
+    assert quality_lines(scene.state) == [
+        "gw1:8443 (node1): 0 messages, about 0 dropped, 0 notifications, 1 REST response"
+    ]
 
 
 def test_part_of_a_recording_has_only_the_gaps_of_its_time(tmp_path: Path) -> None:

@@ -165,3 +165,8 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
     window.panels.banner.dismiss.click()
     window.pacer.refresh()
     assert window.panels.banner.text == ""
+
+
+async def test_example_is_a_command_too(host: WindowHost, until: Until) -> None:
+    host.window.commands["recording.example"].trigger()
+    await until(lambda: host.window.view.is_past_incident)

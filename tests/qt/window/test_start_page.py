@@ -67,7 +67,7 @@ async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
     assert (
         recorded.accessibleName() == "shop-prod, PROD, 2 servers, a:1 + 1"
     )  # nothing is claimed before the journal is read
-    await until(lambda: "1 day recorded" in recorded.accessibleName())
+    await until(lambda: " of history, " in recorded.accessibleName())
     assert "\xa0d" in recorded.accessibleName()
     await until(lambda: "never reached, Not opened yet, Nothing recorded" in other.accessibleName())
 
