@@ -77,7 +77,7 @@ def _quota_bar(one: _Figures) -> Part:
 
 def _uptime(one: _Figures) -> Part:
     started = one.report.started_ns
-    return UNKNOWN if started is None else rough_age_text(one.now_ns - started.value)
+    return UNKNOWN if started is None or one.node.uptime_ns is None else rough_age_text(one.now_ns - started.value)
 
 
 def _snapshot(one: _Figures) -> Part:

@@ -28,6 +28,9 @@ def collect_nodes(
         if observer is not None:
             report = observer.report
             status = None if report.status is None else report.status.value
+            uptime = report.uptime
+            if uptime and report.status and uptime.observation.epoch < report.status.observation.epoch:
+                uptime = None  # the process can have restarted between two connections
             found = replace(
                 found,
                 term=report.present_term,
@@ -35,7 +38,7 @@ def collect_nodes(
                 last_applied=None if status is None else status.applied_index,
                 reported_ns=None if status is None else status.at_ns,
                 is_stale=observer.is_stale or report.stopped is not None,
-                uptime_ns=None if report.uptime is None else report.uptime.value.current_ns,
+                uptime_ns=None if uptime is None else uptime.value.current_ns,
                 history=None if report.uptime_history is None else report.uptime_history.value,
                 snapshot=report.snapshot,
             )

@@ -196,6 +196,9 @@ class GraphRow:
         is_old = not 0 <= data.end_s - last_s <= max(valid_s, (end_s - start_s) / data.scale.width_px)
         is_blind = data.blind_ns is not None and data.blind_ns / NS <= data.end_s
         points = stepped(points) if self.definition.is_stepped else points
+        # The last value of a follower is recent for a while after it was elected.
+        is_leader = bool(self.definition.highest) and line.name == data.state.health.leader
+        is_old = is_old or (is_leader and data.end_s >= data.now_ns / NS - 1)
         has_ended = is_old or is_blind or self.is_off or math.isinf(self.definition.valid_s)
         return ShownLine(line, samples, visible, points, (last_s, float(samples.values[last])), has_ended)
 

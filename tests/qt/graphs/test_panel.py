@@ -184,8 +184,10 @@ def test_line_of_the_new_leader_ends_and_is_named_there(panel: GraphsPanel, view
     view.show(cluster.story.monitor)
     assert graph(panel).current.keys() == {"node-1", "node-2"}
     cluster.leaders, cluster.term = ("node-1",), 43
-    cluster.run(40)
-    panel.refresh()
+    for _second in range(40):
+        cluster.run(1)
+        panel.refresh()
+        assert cluster.story.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
     assert "node-1" in [label.text for label in panel.drawn[0].labels]
 

@@ -1,6 +1,8 @@
 """The values of a tile: only what the source reports, and no age that is a guess."""
 
-from helios_desktop.core.model.formatting import TimeStyle
+from msgspec.structs import replace
+
+from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle
 from helios_desktop.qt.wording.tile_text import TileValue, tiles_of
 from tests.qt.scene import Story
 
@@ -35,3 +37,14 @@ def test_snapshot_has_an_age_only_if_it_is_known_when_it_was_taken(story: Story)
     story.frame("node1", "snapshot", {"index": 950, "term": 4, "size_bytes": 1_000, "duration_ms": 5})
     run(story, 14)
     assert values_of(story)["Last snapshot"].text == "14\xa0s ago"
+
+
+def test_uptime_from_before_the_connection_broke_is_not_shown(live: Story) -> None:
+    live.frame("node1", "uptime", {"current_uptime": "3h30m5s"})
+    run(live, 1)
+    status = live.monitor.state.observers["node1"].report.status
+    assert status is not None
+    live.now_s += 1
+    live.see(replace(status.observation, epoch=2, received_ns=live.now_ns, text=status.observation.text + " "))
+    live.tick()
+    assert values_of(live)["Uptime"].text == UNKNOWN
