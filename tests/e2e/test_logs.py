@@ -30,7 +30,7 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
     first, second, third, *_others, last = done.stdout.splitlines()
     assert done.returncode == 0
     assert first.startswith("2026-12-25 19:32:25.1")
-    assert "cp2 was stopped for 10." in first
+    assert "cp2 was stopped for 10" in first
     assert "cp3 took over" in second
     assert "leadership moved from cp3 to cp1" in third
     assert " for 12.2 to " in last

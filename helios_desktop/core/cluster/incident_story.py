@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.rule import Graph, Rule, Scope, Step, sentence_
 from helios_desktop.core.cluster.rules import RULES, root_cause
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import Zone, age_text, minute_text, time_text
+from helios_desktop.core.model.formatting import Zone, age_text, length_text, minute_text, time_text
 from helios_desktop.core.model.incident import NOTICEABLE_S, Clue, Ending, Incident, Outage
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
 from helios_desktop.core.model.sentences import as_sentence, in_past_tense, members_text, plural
@@ -186,7 +186,7 @@ def _words(incident: Incident) -> dict[str, str]:
 def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
     if until_ns - incident.since_ns < NS:
         return ""
-    length = age_text((until_ns // NS - incident.since_ns // NS) * NS)  # so that it fits the times of the period
+    length = length_text(incident.since_ns, until_ns)
     if _is_hindsight(incident):
         return f"for up to {length}"
     span = f"for {length}" if is_end_known and incident.is_begin_seen else f"for at least {length}"
@@ -275,6 +275,8 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         return Statement(what, "" if outage is None else _outage_note(outage, incident, is_lasting=is_lasting))
     if incident.cause == "stopped" and not incident.is_probable and votes is not None and not votes.left:
         return Statement("Stopped while no member was running.")
+    if incident.is_logged and votes is not None and votes.left < votes.quorum:
+        return Statement("Probably stopped.", "Too few members were left for a quorum.")
     if incident.is_logged:
         return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
     if not incident.wrote:

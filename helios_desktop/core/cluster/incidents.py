@@ -15,6 +15,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
 from helios_desktop.core.cluster.hindsight import is_stop_refuted
 from helios_desktop.core.cluster.inferred_events import inferred
+from helios_desktop.core.cluster.losses import with_votes
 from helios_desktop.core.cluster.proved_incidents import (
     TOGETHER_NS,
     find_proved_incident,
@@ -473,11 +474,7 @@ def _with_effects(incident: Incident, findings: Sequence[Finding], state: Cluste
     if _scope(incident.cause) is Scope.CONDITION and incident.outage is None and len(findings) < 2:
         return replace(incident, wrote=incident.wrote or health.writes is Writes.WORKING)
     is_lasting = any(one.level is not Health.HEALTHY for one in findings)
-    votes = health.votes
-    if votes is not None and is_lasting and (incident.votes is None or votes.left < incident.votes.left):
-        # Members without a log may be down as well, unless there is a leader.
-        is_known = not incident.is_logged or health.has_leader or votes.left < votes.quorum
-        incident = replace(incident, votes=votes) if is_known else incident
+    incident = with_votes(incident, state) if is_lasting else incident
     if is_lasting and state.writes.rises and state.writes.rises[-1].after_ns > incident.since_ns:
         incident = replace(incident, wrote=True)
     led = [span for span in state.leaderships[-20:] if span.since_ns < incident.since_ns]

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
+from helios_desktop.core.cluster.losses import AT_ONCE_NS
 from helios_desktop.core.cluster.retrospect import outage_key
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
@@ -16,8 +17,6 @@ from helios_desktop.core.model.timestamps import NS
 
 TOGETHER_NS: Final = 10 * NS
 """What begins this close together is one event."""
-_AT_ONCE_NS: Final = 3 * NS
-"""Members that are lost further apart get an incident each, with its own duration."""
 
 
 def find_proved_incident(finding: Finding, candidates: Sequence[Incident], facts: Facts) -> Incident | None:
@@ -33,7 +32,7 @@ def find_proved_incident(finding: Finding, candidates: Sequence[Incident], facts
     together = (
         one
         for one in same
-        if (one.until_ns is None and (not _is_lost(finding.nodes, facts) or now_ns - one.since_ns <= _AT_ONCE_NS))
+        if (one.until_ns is None and (not _is_lost(finding.nodes, facts) or now_ns - one.since_ns <= AT_ONCE_NS))
         # Planned work goes from member to member.
         or (rule.is_planned and now_ns - (one.until_ns or now_ns) <= TOGETHER_NS)
     )

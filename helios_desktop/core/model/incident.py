@@ -6,7 +6,7 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
+from helios_desktop.core.model.formatting import duration_range_text, duration_text, length_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
@@ -170,7 +170,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     was_leader:   one of `nodes` was leader when it began
     new_leader:   the member that took over
     outage:       the longest time without writes that belongs to it; outages: how many there were
-    votes:        the fewest votes that were left while it lasted
+    votes:        the fewest votes that were left while it lasted, until a member of a later incident was lost
     wrote:        writes were seen while it lasted
     detail:       what was measured, such as `p99 WAL fsync up to 480 ms`; value: the number in it, if it has one
     times:        how often it came back soon after it seemed to be over, plus one
@@ -263,10 +263,10 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     def summary(self, _event_type: str) -> str:
         """Return what happened, with its duration if it is over."""
-        length_ns = 0 if self.until_ns is None else self.until_ns - self.since_ns
+        until_ns = self.until_ns or self.since_ns
         word = "for" if self.times == 1 else "on and off for"
         word += " at least" * (self.is_logged and not self.is_begin_seen)
-        return self.text(f" {word} {duration_text(length_ns)}" if length_ns >= NS else "")
+        return self.text(f" {word} {length_text(self.since_ns, until_ns)}" if until_ns - self.since_ns >= NS else "")
 
     def text(self, duration: str = "") -> str:
         """Return the summary with this duration."""

@@ -102,9 +102,12 @@ def test_an_election_that_no_log_shows_gets_no_time(tmp_path: Path) -> None:
 
 def test_other_files_and_clusters_are_remarked(tmp_path: Path) -> None:
     (tmp_path / "notes.txt").write_text("Call the network team.\n")
-    paths = [tmp_path / "notes.txt", REAL / "stops.tar.xz", REAL / "paused-leader.tar.xz"]
+    (tmp_path / "more.txt").write_text("They do not answer.\n")
+    paths = [tmp_path / "notes.txt", tmp_path / "more.txt", REAL / "stops.tar.xz", REAL / "paused-leader.tar.xz"]
     remarks = import_logs(paths, tmp_path / "out.helios", lambda _done, _total: None).remarks
-    assert any(one.startswith("Skipped ") and "notes.txt" in one for one in remarks)
+    (skipped,) = (one for one in remarks if one.startswith("Skipped "))
+    assert "notes.txt" in skipped
+    assert "more.txt" in skipped
     assert any(one.startswith("Left out: the logs of ") for one in remarks)
     with opened(tmp_path / "out.helios") as reader:
         assert read_manifest(reader).remarks == remarks

@@ -1,6 +1,7 @@
 """The process of a member has ended, or was restarted."""
 
 from collections.abc import Iterator
+from typing import Final
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
@@ -81,6 +82,12 @@ def _has_no_status(observer: ObserverState) -> bool:
     return is_separate and (observer.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
 
 
+_FIND_EXIT: Final = Step(
+    "Find out what ended its process around {at}.",
+    "The journal of its service has the signal or the exit code.",
+    ON_HOST + "journalctl -u {unit} {period}",
+)
+
 RULE = Rule(
     name="stopped",
     condition=_find,
@@ -95,11 +102,7 @@ RULE = Rule(
     ends="{nodes} responded again",
     advice=(
         Step("Start {nodes}.", command=ON_HOST + "systemctl start {unit}"),
-        Step(
-            "Check the last lines of its log around {at},",
-            "which show whether it was stopped or has crashed.",
-            ON_HOST + "journalctl -u {unit} {period}",
-        ),
+        _FIND_EXIT,
         Step(
             "Check the system log of {host} for an out-of-memory kill.",
             command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
@@ -107,11 +110,7 @@ RULE = Rule(
     ),
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
-        Step(
-            "Read the last lines of its log around {at},",
-            "which show whether it was stopped or crashed.",
-            ON_HOST + "journalctl -u {unit} {period}",
-        ),
+        _FIND_EXIT,
         Step(
             "Check the system log for an out-of-memory kill.",
             command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",

@@ -34,3 +34,11 @@ def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
     cluster.run(5)
     assert cluster.state.health.level is Health.CRITICAL
     assert cluster.state.health.headline == "a, b and c are probably stopped"
+
+
+def test_stop_does_not_count_the_vote_of_a_member_that_is_lost_later() -> None:
+    cluster = PolledCluster()
+    for name in "cb":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.run(20)
+    assert [(one.nodes, one.votes and one.votes.left) for one in cluster.incidents] == [(("c",), 2), (("b",), 1)]

@@ -16,7 +16,7 @@ from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says, heartbeat_pause_ns
-from helios_desktop.core.sources.etcd.logs.history import LoggedFault
+from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedOutage
 from helios_desktop.core.sources.etcd.logs.reigns import DELAY_NS, ClusterPast, FaultTimes, error_of, in_series
 from helios_desktop.core.sources.etcd.logs.successions import Succession
 from helios_desktop.core.sources.etcd.logs.timelines import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
@@ -28,20 +28,33 @@ STARTING_CAMPAIGNS: Final = 4
 """A member that starts can campaign a few times before its connections are up."""
 
 
-def contact_faults(past: ClusterPast, successions: list[Succession], stops: list[LoggedFault]) -> list[LoggedFault]:
-    """Return the faults of members without contact. `stops` explain the times in which a member did not run."""
+def contact_faults(
+    past: ClusterPast, successions: list[Succession], outages: list[LoggedOutage], stops: list[LoggedFault]
+) -> list[LoggedFault]:
+    """Return the faults of members without contact.
+
+    outages: in the order of time. A member that campaigns in one of them need not be cut off
+    stops:   explain the times in which a member did not run
+    """
     faults = _freezes(past, successions)
+    proved = [one for one in outages if one.is_proved]
     frozen = FaultTimes(fault for fault in faults if fault.is_lost)
     for timeline in past.timelines.values():
         for gap in _gaps(timeline):
-            fault = _cut_off(past, timeline, gap)
+            fault = None if _is_in_outage(past, timeline, gap, proved) else _cut_off(past, timeline, gap)
             if fault is not None and not frozen.overlap(timeline.log.name, gap.since_ns - NS, gap.since_ns):
                 faults.append(fault)
     return [*faults, *_probe_faults(past, successions, FaultTimes([*stops, *faults]))]
 
 
+def leader_pauses(past: ClusterPast) -> list[LoggedFault]:
+    """Return the times in which a leader sent no heartbeat for longer than an election timeout, in order."""
+    faults = (fault for timeline in past.timelines.values() for fault in _late_leaders(past, timeline))
+    return sorted(faults, key=lambda fault: fault.since_ns)
+
+
 def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFault]:
-    faults = [fault for timeline in past.timelines.values() for fault in _late_leaders(past, timeline)]
+    faults = leader_pauses(past)
     known = FaultTimes(faults)
     for one in successions:
         if one.outage is None:
@@ -122,6 +135,13 @@ def _gaps(timeline: Timeline) -> Iterator[_Gap]:
             until_ns = after.since_ns if after else run.end.at_ns if run.end else run.last_ns
             if until_ns - since_ns >= NS // 2:
                 yield _Gap(run, before, after, since_ns, until_ns)
+
+
+def _is_in_outage(past: ClusterPast, timeline: Timeline, gap: _Gap, outages: list[LoggedOutage]) -> bool:
+    """Return whether no member had a leader during the gap. One that is frozen still seems to have it."""
+    index = bisect_right(outages, gap.since_ns, key=lambda outage: outage.began_ns[0])
+    due_ns = gap.until_ns - past.timers(timeline.log.member_id).shortest_ns
+    return any(one.ended_ns is None or one.ended_ns[1] >= due_ns for one in outages[max(0, index - 1) : index])
 
 
 def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:

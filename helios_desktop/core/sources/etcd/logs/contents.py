@@ -101,12 +101,13 @@ def _file_remarks(files: Sequence[LogFile]) -> Iterator[str]:
     yield f"Read {plural(sum(file.total for file in files), 'log line')} from {plural(len(logs), 'file')}."
     if unreadable := sum(file.unreadable for file in files):
         yield f"{plural(unreadable, 'line')} could not be read."
+    if others := list(dict.fromkeys(file.name for file in files if not file.remark and file.name not in logs)):
+        what = "it is not an etcd log" if len(others) == 1 else "they are not etcd logs"
+        yield f"Skipped {members_text(others)}: {what}."
     remarks = [
-        f"{file.name}: {file.remark}"
-        if file.name in logs
-        else f"Skipped {file.name}. {file.remark or 'It is not an etcd log.'}"
+        f"{file.name}: {file.remark}" if file.name in logs else f"Skipped {file.name}. {file.remark}"
         for file in files
-        if file.remark or file.name not in logs
+        if file.remark
     ]
     remarks = list(dict.fromkeys(remarks))
     yield from remarks[:_MAX_FILE_REMARKS]

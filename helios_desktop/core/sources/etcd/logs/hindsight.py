@@ -1,7 +1,7 @@
 """Reads the history of clusters from their logs. Pure.
 
 `identities` finds out who wrote what, and `clocks` corrects the times. `timelines` reads each member's log alone, and
-`reigns` lays them side by side. The outages follow in `successions`, and the faults in `_faults`.
+`reigns` lays them side by side. The outages follow in `successions` and `interruptions`, and the faults in `_faults`.
 `signs` and `alarms` add what single lines show, and `requests` the harm that none of these explains.
 """
 
@@ -14,11 +14,12 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.alarms import find_alarms
 from helios_desktop.core.sources.etcd.logs.clocks import correct_clocks
-from helios_desktop.core.sources.etcd.logs.contacts import contact_faults
+from helios_desktop.core.sources.etcd.logs.contacts import contact_faults, leader_pauses
 from helios_desktop.core.sources.etcd.logs.entries import LineEntry, Says, as_id
 from helios_desktop.core.sources.etcd.logs.excerpts import unexplained_faults
-from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LogHistory, RaftStep
+from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd.logs.identities import ClusterLogs, MemberLog, Span, identify, merge_spans
+from helios_desktop.core.sources.etcd.logs.interruptions import find_interruptions
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.reigns import ClusterPast, FaultTimes
 from helios_desktop.core.sources.etcd.logs.requests import SLOWNESS, request_faults, request_remarks
@@ -60,8 +61,10 @@ def _history(cluster: ClusterLogs) -> LogHistory:
     stops = Stops(past)
     successions = find_successions(past, stops)
     steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
-    faults = _faults(past, stops, successions)
     outages = [one.outage for one in successions if one.outage is not None]
+    outages += find_interruptions(past, stops, successions, leader_pauses(past))
+    outages.sort(key=lambda outage: outage.began_ns)
+    faults = _faults(past, stops, successions, outages)
     if vague := _merged_times(cluster):
         faults = [replace(one, is_probable=True) if vague[0] <= one.since_ns <= vague[1] else one for one in faults]
         outages = [replace(one, is_proved=False) if vague[0] <= one.began_ns[1] <= vague[1] else one for one in outages]
@@ -118,9 +121,11 @@ def _merged_times(cluster: ClusterLogs) -> Span | None:
     return (min(line.first_ns for line in lines), max(line.last_ns for line in lines)) if lines else None
 
 
-def _faults(past: ClusterPast, stops: Stops, successions: list[Succession]) -> list[LoggedFault]:
+def _faults(
+    past: ClusterPast, stops: Stops, successions: list[Succession], outages: list[LoggedOutage]
+) -> list[LoggedFault]:
     faults = [stop.fault(past) for stop in stops.all if stop.ending is not ProcessEnd.REMOVED]
-    faults += contact_faults(past, successions, faults)
+    faults += contact_faults(past, successions, outages, faults)
     faults += election_faults(past, successions, faults)
     return [*faults, *restart_faults(past, stops), *membership_faults(past), *data_faults(past)]
 

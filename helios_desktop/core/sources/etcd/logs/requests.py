@@ -89,7 +89,8 @@ def request_remarks(members: Sequence[MemberLines]) -> Iterator[str]:
     if longest_ns >= NS:
         yield f"The slowest request in the logs took {duration_text(longest_ns)}, on {name}."
     if count := sum(line.count for member in members for line in _rejections(member)):
-        yield f"The logs show {count_text(count, 'failed TLS handshake')}. A port probe looks the same."
+        handshakes = count_text(count, "failed TLS handshake")
+        yield f"The logs show {handshakes}. Port probes cause these too, so act only if a client cannot connect."
 
 
 def _waits(member: MemberLines) -> Iterator[LogLine]:

@@ -108,7 +108,9 @@ class Stops:
                     self._lasting[one.peer].append(closing)
         for entry in timeline.probes:
             self._probes[entry.peer].append(entry)
-            if _REFUSED.search(error_of(entry)) and timeline.has_joined(entry.at_ns):
+            # A member that wakes up reports a probe from before its pause, although the peer can be back.
+            is_back = (self._past.next_sign_of_life(entry.peer, entry.at_ns) or NEVER) - entry.at_ns <= _RECONNECT_NS
+            if _REFUSED.search(error_of(entry)) and timeline.has_joined(entry.at_ns) and not is_back:
                 self._lasting[entry.peer].append(entry)
 
     def _of(self, member: str) -> list[Downtime]:

@@ -61,7 +61,7 @@ def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) 
     if not causes and new is None and _goes_on(past, old):
         return None
     is_orderly = stop is not None and stop.is_orderly and len(losses) < blocking
-    if is_orderly and not is_elected and not any(map(_has_timed_out, old.last_stays)):
+    if is_orderly and not is_elected and not any(map(has_timed_out, old.last_stays)):
         return None  # a leader hands over before it shuts down
     if losses and (is_elected or not causes):
         # In a larger cluster, the leader can have lost its quorum before it lost this follower.
@@ -108,14 +108,15 @@ def _is_won(old: Reign, new: Reign) -> bool:
 
 def _is_contested(old: Reign, new: Reign) -> bool:
     """Return whether the election was no transfer. Without pre-votes, the log of a voter does not show that."""
-    if any(stay.pre_vote for stay in new.stays) or any(_has_timed_out(stay) for stay in old.last_stays):
+    if any(stay.pre_vote for stay in new.stays) or any(has_timed_out(stay) for stay in old.last_stays):
         return True
     if new.own is not None and new.own.run.raft_start is not None and new.own.run.since_ns > old.since_ns:
         return not any(stay.run is new.own.run for stay in old.stays)  # only a follower can take over
     return old.own is not None and old.own.left is not None and old.own.handover is None
 
 
-def _has_timed_out(stay: Stay) -> bool:
+def has_timed_out(stay: Stay) -> bool:
+    """Return whether an election timeout ended the stay."""
     return stay.left is not None and stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
 
 
@@ -137,7 +138,8 @@ def _handover(past: ClusterPast, old: Reign, new: Reign) -> LineEntry | None:
     return None
 
 
-def _contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
+def contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
+    """Return when a member lost contact, if it gave up its leader with the line `left`."""
     low_ns, high_ns = past.timers(stay.member).contact_ended(left.at_ns)
     log = past.timelines[stay.member].log
     for entry in log.between(max(low_ns, stay.since_ns), left.at_ns):
@@ -148,6 +150,13 @@ def _contact_ended(past: ClusterPast, stay: Stay, left: LineEntry) -> Span:
     return low_ns - log.slack_ns, max(low_ns, high_ns) + log.slack_ns
 
 
+def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> Span:
+    """Return when a leader paused, if it sent its last heartbeat at that time."""
+    heartbeat_ns = past.timers(leader).heartbeat_ns
+    margin_ns = heartbeat_ns + past.timelines[leader].log.slack_ns
+    return sent_ns - margin_ns, sent_ns + heartbeat_ns + margin_ns
+
+
 def _own_account(past: ClusterPast, old: Reign, end_ns: int) -> Iterator[Span]:
     """Yield when the reign ended according to the log of the leader."""
     own, timers = old.own, past.timers(old.leader)
@@ -156,11 +165,10 @@ def _own_account(past: ClusterPast, old: Reign, end_ns: int) -> Iterator[Span]:
     log, at_ns = past.timelines[old.leader].log, own.left.at_ns
     for entry in log.between(at_ns - NS, at_ns + NS):
         if entry.says is Says.LATE_HEARTBEAT and (pause_ns := heartbeat_pause_ns(entry)) > timers.shortest_ns:
-            sent_ns, margin_ns = entry.at_ns - pause_ns, timers.heartbeat_ns + log.slack_ns
-            yield sent_ns - margin_ns, sent_ns + timers.heartbeat_ns + margin_ns
+            yield pause_began(past, old.leader, entry.at_ns - pause_ns)
     if at_ns > end_ns + DELAY_NS:
         return
-    low_ns, high_ns = _contact_ended(past, own, own.left)
+    low_ns, high_ns = contact_ended(past, own, own.left)
     if own.left.says is Says.STEPPED_DOWN:
         yield low_ns, high_ns
     elif is_deposed(own):
@@ -184,9 +192,9 @@ def _losses(past: ClusterPast, stops: Stops, old: Reign, last_ns: int, end_ns: i
         stay = stays.get(member)
         if stay is not None and stay.left is not None:
             if stay.left.at_ns <= end_ns + DELAY_NS:
-                low_ns, high_ns = _contact_ended(past, stay, stay.left)
+                low_ns, high_ns = contact_ended(past, stay, stay.left)
                 is_informed = member == old.leader or is_deposed(old.own) or is_deposed(stay)
-                is_sudden = is_informed and not _has_timed_out(stay)
+                is_sudden = is_informed and not has_timed_out(stay)
                 losses.append((low_ns, stay.left.at_ns if is_sudden else high_ns))
         elif stop := _last_stop(past, stops, member, (stay or old).since_ns, last_ns, end_ns):
             # A leader without a log can have ended shortly before, unnoticed.

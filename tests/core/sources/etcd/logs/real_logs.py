@@ -39,10 +39,13 @@ TRUTHS: Final = {
     "slow-timeouts": Truth(
         ("stopped m2", "frozen m1", "stopped m3"), (("10:08:57.12", None), ("10:09:28.14", None), ("10:10:00.25", None))
     ),
-    "learner": Truth((*["membership_change"] * 3, "stopped m1", "stopped m4", "frozen m2")),
+    # The leader was paused for 14 s, and no member replaced it.
+    "learner": Truth((*["membership_change"] * 3, "stopped m1", "stopped m4", "frozen m2"), (("10:10:05.10", None),)),
     "power-off-two": Truth(("stopped n1", "stopped n3"), (("09:07:34.04", None),)),
     "paused-leader": Truth(("frozen n1",), (("09:15:29.29", None),)),
     "idle-followers-paused": Truth(("frozen n1", "frozen n2"), (("09:18:01.72", None),)),
+    "killed-follower-then-paused-leader": Truth(("stopped cp1", "frozen cp2"), (("12:33:17.86", "12:33:32.86"),)),
+    "follower-returns-to-paused-leader": Truth(("stopped cp2", "frozen cp1"), (("12:33:11.91", None),)),
     "split-two-three": Truth(("partitioned n2", "partitioned n1"), (("09:10:10.57", None),)),
     "leader-cut-from-one": Truth(("broken_link n2",)),
     "followers-cut": Truth(("broken_link n1 n3", "stopped n2"), (("09:09:56.39", None),)),

@@ -102,6 +102,20 @@ def test_a_minority_cannot_prove_an_outage(name: str) -> None:
     assert contains(outage.began_ns, TRUTHS["split-two-three"].outages[0][0])
 
 
+def test_member_that_campaigns_while_both_others_are_frozen_is_not_partitioned() -> None:
+    history = whole_history("paused-follower-then-paused-leader")  # no log shows the pause of the follower
+    assert [(fault.cause, *fault.members) for fault in history.faults] == [("frozen", "cp1")]
+    (outage,) = history.outages
+    assert contains(outage.began_ns, "12:33:17.92")
+    assert contains(outage.ended_ns or (0, 0), "12:33:32.92")
+
+
+def test_one_follower_proves_an_outage_without_an_election_if_the_other_is_down() -> None:
+    case = "killed-follower-then-paused-leader"
+    (history,) = histories_of({"cp3.log": real_lines(case)["cp3.log"]})
+    assert [outage.is_proved for outage in history.outages] == [True]
+
+
 def test_restarts_of_the_whole_cluster_are_no_crash_loop_and_no_stop_begins_too_early() -> None:
     history = whole_history("whole-cluster-restarts")
     assert {fault.cause for fault in history.faults} == {"stopped", "frozen"}

@@ -92,7 +92,7 @@ def test_calm_month_is_a_few_observations_without_a_gap_and_claims_no_health() -
 
 def test_incident_has_the_true_times_and_the_line_as_evidence() -> None:
     (incident,) = incidents(KILLED)
-    assert summaries(KILLED) == ["a was stopped for 30.0 s; b took over; there was no leader for 1.5 to 2.0 s"]
+    assert summaries(KILLED) == ["a was stopped for 30 s; b took over; there was no leader for 1.5 to 2.0 s"]
     assert (incident.since_ns, incident.until_ns, incident.severity) == (at(100), at(130), Severity.WARNING)
     assert incident.votes == Votes(2, 3, 2)
     first, elected = incident_story(incident, folded(KILLED)[0], UTC).evidence
@@ -134,10 +134,17 @@ def test_lost_quorum_belongs_to_the_loss_that_caused_it() -> None:
     faults = [fault("stopped", "b", 100, 120), fault("stopped", "c", 106, 140)]
     past = history(led(121, "a", 3, "ab"), faults, [outage(106, 121)])
     assert summaries(past) == [
-        "b was stopped for 20.0 s",
-        "c was stopped for 34.0 s; there was no leader for 15.0 to 15.5 s",
+        "b was stopped for 20 s",
+        "c was stopped for 34 s; there was no leader for 15.0 to 15.5 s",
     ]
     assert folded(past, 110)[0].health.writes is Writes.STOPPED
+    assert [one.votes for one in incidents(past)] == [Votes(2, 3, 2), Votes(1, 3, 2)]
+
+
+def test_summary_and_story_have_the_same_duration() -> None:
+    past = history(faults=[fault("stopped", "b", 100.4, 169.3)])
+    story = incident_story(incidents(past)[0], folded(past)[0], UTC)
+    assert summaries(past) == [plain_numbers(f"{story.title} {story.duration}")] == ["b was stopped for 1 min 9 s"]
 
 
 def test_election_during_an_alarm_keeps_its_own_outage() -> None:
@@ -165,7 +172,7 @@ def test_follower_that_is_down_does_not_explain_a_transfer() -> None:
 
 def test_fault_that_a_better_cause_hides_for_a_while_stays_one_incident() -> None:
     faults = [fault("slow_disk", "c", 10, 500, is_lost=False), fault("stopped", "c", 100, 110)]
-    assert summaries(history(faults=faults)) == ["c had a slow disk for 8 min 10 s (much)", "c was stopped for 10.0 s"]
+    assert summaries(history(faults=faults)) == ["c had a slow disk for 8 min 10 s (much)", "c was stopped for 10 s"]
 
 
 @pytest.mark.parametrize("cause", ["stopped", "frozen", "unreachable", "partitioned", "starved", ""])
