@@ -91,7 +91,7 @@ def selected_row(moment: Moment, choices: Choices) -> int:
 def present_row(moment: Moment) -> int:
     """Return the row that is selected until the user chooses one: the worst problem that lasts, or else the first."""
     rows, open_incidents = listed(moment), moment.state.open_incidents
-    lasting = {row: one for row, one in enumerate(rows) if one in open_incidents and one and one.over_ns is None}
+    lasting = {row: one for row, one in enumerate(rows) if one and one in open_incidents and one.over_ns is None}
     return max(lasting, key=lambda row: lasting[row].severity) if lasting and rows[0] is not None else 0
 
 
