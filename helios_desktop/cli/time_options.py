@@ -37,6 +37,8 @@ class TimeRange:
 
 
 WHOLE_RECORDING: Final = TimeRange()
+AFTER_LOGS_S: Final = 10.0
+"""How long a live cluster is watched with `--since` alone: enough to see which incidents still last."""
 _DAY_NS: Final = 86_400 * NS
 
 

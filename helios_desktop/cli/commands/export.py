@@ -47,10 +47,6 @@ class WriteFile(Protocol):
     ) -> int: ...
 
 
-AFTER_LOGS_S: Final = 10.0
-"""How long a cluster is recorded with `--since` alone: enough to see which incidents still last."""
-
-
 @dataclass(frozen=True)
 class ExportOptions:
     """Options of `export` and `report`.
@@ -163,7 +159,7 @@ async def _export_live(
         recorded = await record_live(
             source,
             journal,
-            for_s=options.for_s or AFTER_LOGS_S,
+            for_s=options.for_s or time_options.AFTER_LOGS_S,
             hint="Free some space there, or choose another folder with TMPDIR.",
             err=err,
         )

@@ -3,6 +3,7 @@
 import sys
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import TextIO
 
@@ -36,11 +37,16 @@ from helios_desktop.core.system.threads import IsCancelled, Progress
 
 @dataclass(frozen=True)
 class IncidentsOptions:
-    """Options of `incidents`. `for_s` is for a live cluster, where None means no end."""
+    """Options of `incidents`. `for_s` is for a live cluster."""
 
     as_json: bool = False
     for_s: float | None = None
     bounds: TimeRange = WHOLE_RECORDING
+
+    @property
+    def watched_s(self) -> float | None:
+        """How long a live cluster is watched; None for no end."""
+        return time_options.AFTER_LOGS_S if self.for_s is None and self.bounds.since is not None else self.for_s
 
 
 @shared.command("incidents")
@@ -51,7 +57,10 @@ class IncidentsOptions:
 async def command(
     *, source: GivenSource, as_json: bool, for_s: float | None, since: Instant | None, until: Instant | None
 ) -> int:
-    """Print the incidents of a cluster, a recording or logs, one line per incident."""
+    """Print the incidents of a cluster, a recording or logs, one line per incident.
+
+    A live cluster is watched until Ctrl-C. With --since, it prints the past and what still lasts, and exits.
+    """
     options = IncidentsOptions(as_json, for_s, TimeRange(since, until))
     source.check_times(options.bounds, for_s)
     out, err, colour = sys.stdout, sys.stderr, has_colours()
@@ -94,7 +103,10 @@ async def print_incidents(
     past = incident_rows(monitor.log.events(0), [monitor.state.now_ns])
     write_all(stream, map(format_row, sorted(past, key=lambda row: row.at_ns)))
     printed |= {row.incident.subject: (row.incident.sentence, row.incident.severity) for row in past}
-    return await print_live(monitor, make_listener, options.for_s, out=stream, err=err)
+    for_s = options.watched_s
+    how_long = "until Ctrl-C" if for_s is None else f"for {duration_text(round(for_s * NS))}"
+    announce = partial(print_message, err, f"connected; watching for incidents {how_long}")
+    return await print_live(monitor, make_listener, for_s, out=stream, err=err, on_connected=announce)
 
 
 async def incidents_of_recording(
