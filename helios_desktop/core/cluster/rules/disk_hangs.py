@@ -23,7 +23,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if facts.incident(cause="lost_packets") is not None:
         return  # a member whose connections are blocked sends and syncs nothing either
     for node, report in measured_members(facts):
-        still = standstill(facts, report)
+        still = _standstill_in_term(facts, report)
         is_seen = len(still) > 1 and covers(facts, still)  # one alone can cover a time in which it was frozen
         is_network = is_seen and (facts.evidence.is_cut_off(node) or blocked_sending(facts, node, report))
         if is_seen and _has_work(facts, node, report, still) and not is_network:
@@ -44,6 +44,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
             )
 
 
+def _standstill_in_term(facts: Facts, report: MemberReport) -> list[Measurement]:
+    """Return the standstill without the time before the member's last election, in which it waited for a leader."""
+    since_ns = max((one.at_ns for one in (report.term, report.role) if one is not None), default=0)
+    return [one for one in standstill(facts, report) if one.at_ns > since_ns]
+
+
 def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
     if not report.statuses or report.statuses[-1].has_leader is False:
         return False
@@ -51,8 +57,12 @@ def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Mea
         since_ns = unchanged(report, lambda one: one.applied_index)[0].at_ns
         return still[-1].at_ns - since_ns >= facts.evidence.paced(STANDS_NS)
     contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
-    receives = any((contact.contact_ns or 0) >= start_ns(still) for contact in contacts)
-    return report.has_role(Role.LEADER) or receives or any(one.pending or one.failed for one in still)
+    if report.has_role(Role.LEADER) or any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
+        return True
+    # Until its election timeout, a follower keeps its writes for a leader that is gone. That needs no disk.
+    leaders = (one for name, one in measured_members(facts) if name == report.statuses[-1].leader)
+    is_leader_still = any(covers(facts, standstill(facts, one)) for one in leaders)
+    return is_leader_still and any(one.pending or one.failed for one in still)
 
 
 def _works(facts: Facts, node: str) -> bool:

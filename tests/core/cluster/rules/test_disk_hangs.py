@@ -43,6 +43,22 @@ def test_member_that_is_cut_off_does_not_hang() -> None:
     assert cluster.found == [("partitioned", "b")]
 
 
+@pytest.mark.parametrize("pending", [0, 3])
+@pytest.mark.parametrize("cause", [Cause.REFUSED, Cause.TIMEOUT])
+def test_followers_that_wait_for_a_long_election_timeout_do_not_hang(cause: Cause, pending: int) -> None:
+    cluster = PolledCluster()
+    cluster.change("bc", syncs=0, sends=False, commits=False, pending=pending)
+    cluster.run(2)  # the last heartbeats arrive
+    cluster.connect("a", Phase.BACKOFF, cause)
+    for second in range(12):
+        if second == 9:
+            cluster.change("bc", leader="b", term=3)
+        if second == 10:
+            cluster.change("bc", syncs=10, sends=True, commits=True, pending=0)
+        cluster.run(1)
+        assert "disk_hangs" not in dict(cluster.found)
+
+
 def test_disk_that_hangs_is_found_while_another_member_is_down() -> None:
     cluster = PolledCluster(5)
     cluster.connect("e", Phase.BACKOFF, Cause.REFUSED)
