@@ -5,7 +5,7 @@ import shlex
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from datetime import UTC
-from typing import Final
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -24,8 +24,16 @@ from helios_desktop.core.sources.failures import explain
 MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS
 _PLAIN_WORDS: Final = re.compile(r"[\w ./=,-]+")
+_PLAIN_HOST: Final = re.compile(r"[\w.:-]+", re.ASCII)
 TimeText = Callable[[int], str]
 """Formats a time in nanoseconds since the Unix epoch."""
+
+
+class _Logins(NamedTuple):
+    """The arguments of ssh for the machine of a member, and for one that should reach it; none to run it here."""
+
+    own: tuple[str, ...]
+    peer: tuple[str, ...]
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: int | None = None) -> list[Step]:
@@ -64,7 +72,7 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     )
     arguments |= _settings(state, incident.cause, node)
     arguments["period"] = _period(incident.since_ns, over_ns)
-    host = "" if _is_loopback(values["host"]) else arguments.get("host", "")
+    logins = _Logins(_own_login(state, node, capabilities), _peer_login(state, nodes, capabilities))
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
     words["pl"] = "s" * (len(nodes) > 1)
     found = _templates(rule, incident, state.health.votes, is_over=over_ns is not None)
@@ -74,7 +82,7 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         Step(
             step.what.format_map(words),
             step.why.format_map(words),
-            _command(step.command, arguments, host, capabilities),
+            _command(step.command, arguments, logins, capabilities),
         )
         for step in found
     ]
@@ -142,23 +150,55 @@ def _best_capabilities(state: ClusterState, nodes: Sequence[str]) -> Capabilitie
     return Capabilities() if best is None else best.capabilities
 
 
-def _program(program: str, template: str) -> str:
+def _proved_login(state: ClusterState, node: str) -> tuple[str, ...]:
+    """Return the login with which the monitor has reached the machine of a member; none if it has not."""
+    known = (one.capabilities for one in state.observers.values() if one.node == node)
+    return next((one.login for one in known if one.is_own_login), ())
+
+
+def _own_login(state: ClusterState, node: str, best: Capabilities) -> tuple[str, ...]:
+    """Return the login that has worked. Otherwise the settings of another host, such as its jump host, are tried."""
+    host = _host(state, node)
+    if login := _proved_login(state, node):
+        return login
+    if _is_loopback(host) or not _is_safe_argument(host):
+        return ()
+    if not (best.login and _PLAIN_HOST.fullmatch(host)):  # ssh can pass a HostName to a shell
+        return (host,)
+    settings = (word for word in best.login if not word.startswith(("-oHostName=", "-oHostKeyAlias=")))
+    return (f"-oHostName={host}", *settings)
+
+
+def _peer_login(state: ClusterState, nodes: Sequence[str], best: Capabilities) -> tuple[str, ...]:
+    """Return the login for the other end of a link to the first member. Its address may be of no use from here."""
+    ends = (node for node in nodes[1:] if node in state.health.members and not state.health.members[node].is_lost)
+    return next(filter(None, (_proved_login(state, node) for node in ends)), best.login)
+
+
+def _program(program: str, template: str, period: str) -> str:
     """Return a program with its options, but without those that the template sets itself."""
-    words = shlex.split(program)
-    return shlex.join(word for word in words if "=" not in word or f" {word.partition('=')[0]}=" not in template)
+    words = [word for word in shlex.split(program) if "=" not in word or f" {word.partition('=')[0]}=" not in template]
+    return " ".join(period if word == "{period}" else shlex.quote(word) for word in words)
 
 
-def _command(template: str, arguments: Mapping[str, str], host: str, capabilities: Capabilities) -> str:
-    """Fill in a command. If it is for the machine of a member and `host` is known, it runs there with ssh."""
+def _command(template: str, arguments: Mapping[str, str], logins: _Logins, capabilities: Capabilities) -> str:
+    """Fill in a command. If it is for another machine, it runs there with ssh."""
     try:
-        programs = {name: _program(program, template) for name, program in capabilities.programs.items()}
+        programs = {name: _program(one, template, arguments["period"]) for name, one in capabilities.programs.items()}
         command = template.removeprefix(ON_HOST).format_map({**arguments, **programs})
     except (KeyError, ValueError):
         return ""
-    if "{etcdctl}" in template and capabilities.tool_login:
-        host = f"-t {shlex.join(capabilities.tool_login)}"  # sudo and etcdctl can ask for a password
-    elif not (host and template.startswith(ON_HOST)):
+    is_tool = "{etcdctl}" in template
+    if is_tool and capabilities.has_tool_there:
+        login = capabilities.login
+    elif template.startswith(ON_HOST):
+        login = logins.own
+    else:
+        login = logins.peer if not is_tool and ("{host}" in template or "{endpoint}" in template) else ()
+    if not login:
         return command
+    may_ask = is_tool or command.startswith("sudo ")  # for a password
+    host = shlex.join(["-t", *login] if may_ask else login)
     if _PLAIN_WORDS.fullmatch(command):
         return f"ssh {host} {command}"
     # Double quotes are easier to read, but the shell expands these characters within them.

@@ -41,9 +41,9 @@ class Step(NamedTuple):
     All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}`, `{at}`, `{pl}` for
     a plural, and `{ends}` for the two sides of its links.
     A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
-    one of them. `{period}` is the options of journalctl for the time of the incident, `{other_id}` the id of a healthy
-    follower, `{port}` that of `{endpoint}`. After `ON_HOST`, a command runs on the member's machine.
-    It can also contain the `SETTINGS`.
+    one of them. `{period}` is the options of journalctl for the time of the incident, `{log}` prints the member's log,
+    `{other_id}` is the id of a healthy follower, `{port}` that of `{endpoint}`. It can also contain the `SETTINGS`.
+    After `ON_HOST`, a command runs on the member's machine. Over SSH, another one with its address runs on a peer's.
     """
 
     what: str

@@ -57,7 +57,7 @@ COUNT_KEYS: Final = Step(
 COMPACT_REGULARLY: Final = Step(
     "Check when it was last compacted. Turn on automatic compaction on all members, or shorten its retention.",
     "That is --auto-compaction-retention=1h. In Kubernetes the API server compacts: check --etcd-compaction-interval.",
-    ON_HOST + "journalctl -u {unit} -g 'finished scheduled compaction' -n 3",
+    ON_HOST + "{whole_log} | grep 'finished scheduled compaction' | tail -n 3",
 )
 REMEDIES: Final = {
     KEYS: (

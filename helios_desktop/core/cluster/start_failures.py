@@ -5,7 +5,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
-READ_LOG: Final = ON_HOST + "journalctl -u {unit} {period}"
+READ_LOG: Final = ON_HOST + "{log}"
 BACK_UP: Final = Step("Back up the data.", "Run etcdctl against a healthy member.", "{etcdctl} snapshot save backup.db")
 _REMOVE: Final = Step(
     "Copy the next steps, and remove {node} from the cluster.",

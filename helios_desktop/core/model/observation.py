@@ -130,14 +130,23 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
     """How the cluster's own command line tool reaches a server, for the commands of advice. It contains no secret.
 
     options:      by their names without dashes. Files are only named
-    host:         where the tool has to run, as ssh knows it; "" for this machine
+    host:         the machine from which the monitor reaches the server, as ssh knows it; "" for this one
     ssh_settings: what ssh needs beyond its configuration of that host
+    is_own_host:  the server runs on that host
+    has_files_here: the certificates are on this machine, and not on that host
     """
 
     options: Mapping[str, str] = MappingProxyType({})
     host: str = ""
     needs_sudo: bool = False
     ssh_settings: Mapping[str, str] = MappingProxyType({})
+    is_own_host: bool = False
+    has_files_here: bool = False
+
+    @property
+    def runs_on_host(self) -> bool:
+        """Whether the tool has to run on `host`."""
+        return bool(self.host) and not self.has_files_here
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):

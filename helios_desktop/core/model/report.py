@@ -102,7 +102,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect:            the variant of its protocol, only to be shown
     without_metrics:    what cannot be seen if a member serves no metrics, and what helps; "" if it has none anyway
     programs:           fills the placeholders in the commands of advice, such as `{etcdctl}`
-    tool_login:         the arguments of ssh for the machine on which `{etcdctl}` has to run; none for this one
+    login:              the arguments of ssh for the machine from which the monitor reaches it; none without SSH
+    is_own_login:       that machine is the server's own; has_tool_there: `{etcdctl}` has to run on it
     """
 
     server: str = "server"
@@ -119,7 +120,9 @@ class Capabilities(Struct, frozen=True, gc=False):
     dialect: str = ""
     without_metrics: str = ""
     programs: Mapping[str, str] = MappingProxyType({})
-    tool_login: tuple[str, ...] = ()
+    login: tuple[str, ...] = ()
+    is_own_login: bool = False
+    has_tool_there: bool = False
 
 
 class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -233,6 +236,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     syncs, sync_ms:  how often it synced its log to the disk, and how long that took on average
     sent_bytes:      Raft messages to its peers, without what only keeps the links open
     links:           at most so many links to peers worked during the whole time since `links_since_ns`
+    linked_ns:       when its process was last seen with links to all peers
     size_bytes:      the size of the database file, which cannot grow beyond `quota_bytes`
     used_bytes:      the part of it that has data. New data fills the rest first
     round_trips_ms:  by name, to the peers that responded, if it published a new value
@@ -261,6 +265,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     sent_bytes: int = 0
     links: int | None = None
     links_since_ns: int | None = None
+    linked_ns: int | None = None
     size_bytes: int | None = None
     used_bytes: int | None = None
     quota_bytes: int | None = None

@@ -33,6 +33,7 @@ class Member:
     missing_revisions: how much lower its revision is than it should be
     started_s:        when its process started, in seconds from the beginning
     cut:              the peers to which it has no link
+    stale:            the peers from which it receives nothing, although they receive from it
     listed:           the members in its list, if that is not all of them
     measured:         more of its metrics, by their fields in `Measurement`
     """
@@ -54,6 +55,7 @@ class Member:
     round_trip_ms: float = 0.0
     sends: bool = True
     cut: str = ""
+    stale: str = ""
     listed: str = ""
     pending: int = 0
     size: int = 1_000_000
@@ -171,7 +173,7 @@ class PolledCluster(Scene):
             metrics.SYNC_SECONDS: member.syncs * member.sync_ms / 1000,
             f'{_FSYNC}{{le="{limit_s}"}}': member.syncs,
             f'{_FSYNC}{{le="+Inf"}}': member.syncs,
-            metrics.LINK_HEARTBEATS: 2 * _LINK_BYTES_PER_S * len(linked),
+            metrics.LINK_HEARTBEATS: 2 * _LINK_BYTES_PER_S * sum(one.name not in member.stale for one in linked),
         }
         for peer in linked:
             if member.leader == peer.leader and member.leader in (member.name, peer.name):

@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase, ToolAccess
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd.distributions import DISTRIBUTIONS
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import three_live
 
@@ -77,6 +78,63 @@ def test_etcdctl_runs_on_the_machine_that_has_the_key_and_no_shell_expands_an_ad
     *ssh, remote = shlex.split(steps_for("starved", ["a"], state)[-1].command)
     assert ssh == ["ssh", "-t", "-oHostName=10.0.0.2", "cp1"]
     assert remote.startswith("sudo etcdctl --key=/k --endpoints='$(x):1' ")
+
+
+def over_ssh(ca_file: str = "", own: str = "abc", *, has_files_here: bool = False) -> ClusterState:
+    """The user has named cp1, which is a's machine. A member that is not in `own` is reached through it."""
+    cluster = PolledCluster(calm_s=1)
+    for name in "abc":
+        settings = {"ProxyJump": "gate"} | ({"HostName": f"peer-{name}"} if name in own and name != "a" else {})
+        tool = ToolAccess({"cacert": ca_file}, "cp1", needs_sudo=True, ssh_settings=settings, is_own_host=name in own)
+        cluster.connect(name, tool=replace(tool, has_files_here=has_files_here))
+    cluster.run(2)
+    return cluster.state
+
+
+@pytest.mark.parametrize("has_files_here", [False, True])
+@pytest.mark.parametrize(
+    ("node", "own", "login"),
+    [
+        ("a", "abc", "-oProxyJump=gate cp1"),
+        ("b", "abc", "-oHostName=peer-b -oProxyJump=gate cp1"),
+        ("b", "ac", "-oHostName=b -oProxyJump=gate cp1"),
+    ],
+)
+def test_command_for_a_host_logs_in_as_the_monitor_does(node: str, own: str, login: str, has_files_here: bool) -> None:
+    state = over_ssh(own=own, has_files_here=has_files_here)
+    assert steps_for("disk_hangs", [node], state)[0].command == f"ssh {login} iostat -x 1 5"
+    assert steps_for("caught_up", [node], state)[0].command.startswith("ssh -t") is not has_files_here
+
+
+def test_address_from_a_server_does_not_become_a_setting_of_ssh() -> None:
+    state = over_ssh(own="a")
+    state = replace(state, members={"b": replace(state.members["b"], address="$(x):1")})
+    assert "HostName" not in steps_for("disk_hangs", ["b"], state)[0].command
+
+
+@pytest.mark.parametrize(("nodes", "login"), [("a", "-oHostName=peer-b"), ("ac", "-oHostName=peer-c")])
+def test_ping_runs_at_the_other_end_of_the_link(nodes: str, login: str) -> None:
+    command = steps_for("broken_link", nodes, over_ssh())[0].command
+    assert command == f"ssh {login} -oProxyJump=gate cp1 ping -c 50 -i 0.2 a"
+
+
+_POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'"
+
+
+@pytest.mark.parametrize(
+    ("name", "start", "log"),
+    [
+        ("k3s", "sudo systemctl start k3s", "sudo journalctl -u k3s -S '1970-01-01 01:00 UTC'"),
+        ("kubespray", "sudo systemctl start etcd", "sudo journalctl -u etcd -S '1970-01-01 01:00 UTC'"),
+        ("kubeadm", "", _POD_LOG),
+        ("RKE2", "", _POD_LOG),
+        ("Bitnami", "", ""),
+    ],
+)
+def test_commands_have_the_unit_and_the_log_of_the_distribution(name: str, start: str, log: str) -> None:
+    state = over_ssh(next(one.ca_file for one in DISTRIBUTIONS if one.name == name))
+    commands = [shlex.split(step.command) for step in steps_for("stopped", ["a"], state)[:2]]
+    assert [" ".join(one[4:]) for one in commands] == [start, log]
 
 
 def test_cause_of_another_version_has_no_advice() -> None:

@@ -10,15 +10,14 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import LOST, Finding
 from helios_desktop.core.cluster.measured import measured_members
 from helios_desktop.core.cluster.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.not_reconnected import RECONNECT_NS, awaited_peers
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
-_RECONNECT_NS: Final = 30 * NS
-"""After a member is back, its peers can take this long to give up their old connections to it. 17 s were measured."""
 _FIRST_LINK_NS: Final = 6 * NS
-"""Even if they had all links since, it may take this long: the count is only an upper limit."""
+"""After a member is back, its links can take this long even if all were counted: the count is only an upper limit."""
 _IN_TURN_NS: Final = 20 * NS
 """Links that fail within this time have one cause."""
 
@@ -53,10 +52,11 @@ def _missing_links(facts: Facts) -> Iterator[Finding]:
         before, peers = report.measurements[-2], sum(one.is_started for one in facts.state.members.values()) - 1
         if facts.incident(node, "broken_link") is None and (before.links is None or before.links >= peers):
             continue
-        complete = (one.at_ns for one in report.measurements if (one.links or 0) >= peers)
-        settled_ns = min(since_ns - _FIRST_LINK_NS, max([facts.now_ns - _RECONNECT_NS, *complete]))
+        linked_ns = report.measurements[-1].linked_ns or 0
+        settled_ns = min(since_ns - _FIRST_LINK_NS, max(facts.now_ns - RECONNECT_NS, linked_ns))
         absent = {one for one in facts.members if not _took_part(facts, one, since_ns, settled_ns)}
         absent |= {one for one, observer in facts.evidence.valid.items() if observer.report.reported_ns <= before.at_ns}
+        absent |= awaited_peers(facts, node, report).keys()
         if node not in absent and missing > len(absent):
             text = f"{node} has no connection to {plural(missing - len(absent), 'running member')}."
             yield Finding(nodes=(node,), text=text, evidence=report.measured, since_ns=since_ns)
@@ -105,7 +105,7 @@ RULE = Rule(
         ),
         Step(
             "Look for rejected connections in the log of {node}.",
-            command=ON_HOST + "journalctl -u {unit} {period} | grep -i peer | tail",
+            command=ON_HOST + "{log} | grep -i peer | tail",
         ),
         Step("Do not restart the leader in the meantime.", "The others may be unable to elect a new one."),
     ),
@@ -117,7 +117,7 @@ RULE = Rule(
         ),
         Step(
             "Look for rejected peer connections in the log of {node}.",
-            command=ON_HOST + "journalctl -u {unit} {period} -g peer",
+            command=ON_HOST + "{log} | grep -i peer",
         ),
         Step("Look for errors and dropped packets on its network interface.", command=ON_HOST + "ip -s link"),
     ),

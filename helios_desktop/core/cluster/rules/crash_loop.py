@@ -47,7 +47,7 @@ RULE = Rule(
         Step(
             "Read the log of {nodes} before each restart, from {at} on.",
             "Look for `panic` and `fatal`.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
         Step(
             "Check the system log of {host} for out-of-memory kills.",
@@ -59,7 +59,7 @@ RULE = Rule(
         Step(
             "Read the log of {node} before each restart.",
             "Look for `panic` and `fatal`.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
         Step(
             "Check the system log for out-of-memory kills.",

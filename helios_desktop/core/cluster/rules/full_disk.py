@@ -16,7 +16,7 @@ RULE = cannot_run(
             "Enlarge it, or delete other files, such as logs and images.",
             "Delete nothing in the data folder: the member needs its WAL and snapshot files.",
         ),
-        Step("Start {nodes}.", "A static pod restarts automatically.", ON_HOST + "systemctl start {unit}"),
+        Step("Start {nodes}.", "A static pod restarts automatically.", ON_HOST + "{systemctl} start {unit}"),
     ),
     review=Step(
         "Find out what filled the disk of {node}.", "It needs a file system of its own.", ON_HOST + "df -h --output"

@@ -103,7 +103,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 _FIND_CLIENT: Final = Step(
     "Find the client in the log of {node}.",
     "Slow reads are logged with their keys and their size, the slowest also with the address of the client.",
-    ON_HOST + "journalctl -u {unit} {period} | grep -E 'request stats|took too long' | tail",
+    ON_HOST + "{log} | grep -E 'request stats|took too long' | tail",
 )
 _PAGE: Final = Step(
     "Have that client paginate its reads, or read once and then watch.",

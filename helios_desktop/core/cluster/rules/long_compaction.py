@@ -79,7 +79,7 @@ def _blocked_percent(report: MemberReport) -> float | None:
 _READ_LOG: Final = Step(
     "Check how long the compactions on {node} take.",
     "",
-    ON_HOST + "journalctl -u {unit} -g 'finished scheduled compaction' -n 5",
+    ON_HOST + "{whole_log} | grep 'finished scheduled compaction' | tail -n 5",
 )
 _PREVENT: Final = (
     Step("Compact more often, so that there is less to delete each time."),

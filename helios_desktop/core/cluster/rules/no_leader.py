@@ -35,10 +35,6 @@ RULE = Rule(
         Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
         Step("Look for election timeouts in the log of each member from {at} on."),
     ),
-    review=(
-        Step(
-            "Look for election timeouts in the log of each member.", command=ON_HOST + "journalctl -u {unit} {period}"
-        ),
-    ),
+    review=(Step("Look for election timeouts in the log of each member.", command=ON_HOST + "{log}"),),
     graphs=("term",),
 )

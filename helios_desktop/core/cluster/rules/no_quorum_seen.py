@@ -48,7 +48,7 @@ RULE = Rule(
         Step(
             "Check in the logs of the other members whether they were running,",
             "and whether they had a leader.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
     ),
     graphs=("term",),

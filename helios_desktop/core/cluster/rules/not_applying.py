@@ -55,7 +55,7 @@ RULE = Rule(
         Step(
             "Read the log of {node} since {at}.",
             "A very expensive request or a compaction can block all later ones.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
         Step("Check the disk that holds its database.", command=ON_HOST + "iostat -x 1 5"),
         Step("Send clients to {peers} in the meantime.", "A member that applies nothing has stale data."),
@@ -64,7 +64,7 @@ RULE = Rule(
         Step(
             "Look for an expensive request or a compaction in the log of {node}.",
             "One can block all later ones.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
     ),
     graphs=("pending", "lag"),

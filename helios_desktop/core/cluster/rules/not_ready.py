@@ -48,9 +48,9 @@ RULE = Rule(
         Step(
             "Read the log of {nodes} from {at} on.",
             "It shows whether data is still being loaded, or peers reject the member.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
         Step("Check what was changed before the restart,", "such as its peer certificate or its peer addresses."),
     ),
-    review=(Step("Check its log for what delayed the start.", command=ON_HOST + "journalctl -u {unit} {period}"),),
+    review=(Step("Check its log for what delayed the start.", command=ON_HOST + "{log}"),),
 )

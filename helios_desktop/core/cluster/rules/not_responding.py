@@ -41,7 +41,7 @@ RULE = Rule(
         Step(
             "Read the log of {node} for that time.",
             "Look for a slow disk and for lost connections.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
     ),
     is_about_network=True,

@@ -52,7 +52,7 @@ RULE = Rule(
         Step(
             "Look for slow requests in the log of {node} since {at}.",
             "It names their keys and clients.",
-            ON_HOST + "journalctl -u {unit} {period} | grep -E 'took too long|request stats' | tail",
+            ON_HOST + "{log} | grep -E 'took too long|request stats' | tail",
         ),
         Step("Slow down or stop the client that sends them.", "More members do not help: each applies every write."),
     ),
@@ -60,7 +60,7 @@ RULE = Rule(
         Step(
             "Find the client that sent too many or too expensive requests.",
             "The log names their keys and clients.",
-            ON_HOST + "journalctl -u {unit} {period} -g 'took too long|request stats'",
+            ON_HOST + "{log} | grep -E 'took too long|request stats'",
         ),
     ),
     graphs=(

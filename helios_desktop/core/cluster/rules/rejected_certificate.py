@@ -28,7 +28,7 @@ RULE = cannot_run(
             "Keep a copy of the old files, and renew the certificate that is wrong.",
             "Leave the data folder as it is. With kubeadm, run `kubeadm certs renew etcd-peer`.",
         ),
-        Step("Restart the member whose files you changed.", command=ON_HOST + "systemctl restart {unit}"),
+        Step("Restart the member whose files you changed.", command=ON_HOST + "{systemctl} restart {unit}"),
     ),
     review=Step("Check when the peer certificates of the other members expire.", command=_SHOW),
 )

@@ -120,7 +120,7 @@ RULE = Rule(
         ),
         Step(
             "If it has to share the disk, give its process a higher disk priority.",
-            command=ON_HOST + "ionice -c2 -n0 -p $(pgrep -x {unit})",
+            command=ON_HOST + "ionice -c2 -n0 -p $(pgrep -x {process})",
         ),
         Step(
             "If {node} is leader, transfer leadership until its disk is fast again.",

@@ -88,7 +88,7 @@ RULE = Rule(
         Step(
             "Find out which writes each side accepted from {at} on,",
             "and whether a new cluster was forced.",
-            ON_HOST + "journalctl -u {unit} {period}",
+            ON_HOST + "{log}",
         ),
     ),
     graphs=("term",),

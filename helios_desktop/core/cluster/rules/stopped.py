@@ -85,7 +85,7 @@ def _has_no_status(observer: ObserverState) -> bool:
 _FIND_EXIT: Final = Step(
     "Find out what ended its process around {at}.",
     "The journal of its service has the signal or the exit code.",
-    ON_HOST + "journalctl -u {unit} {period}",
+    ON_HOST + "{log}",
 )
 
 RULE = Rule(
@@ -101,7 +101,7 @@ RULE = Rule(
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
     advice=(
-        Step("Start {nodes}.", command=ON_HOST + "systemctl start {unit}"),
+        Step("Start {nodes}.", command=ON_HOST + "{systemctl} start {unit}"),
         _FIND_EXIT,
         Step(
             "Check the system log of {host} for an out-of-memory kill.",

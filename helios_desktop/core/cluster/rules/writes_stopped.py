@@ -42,7 +42,7 @@ RULE = Rule(
     review=(
         Step(
             "Look for a slow disk and for lost connections in the log of each member.",
-            command=ON_HOST + "journalctl -u {unit} {period}",
+            command=ON_HOST + "{log}",
         ),
     ),
     graphs=("commit_rate", "lag"),

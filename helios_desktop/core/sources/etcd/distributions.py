@@ -3,11 +3,10 @@
 All of this is from the source code of each distribution. `docs/how-to/kubernetes.md` says what was tested.
 """
 
+import shlex
 from typing import Final, NamedTuple
 
 DEFAULT_PORT: Final = 2379
-PROGRAMS: Final = {"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": "etcd"}
-"""See `Capabilities.programs`."""
 
 
 class MetricsPort(NamedTuple):
@@ -23,6 +22,9 @@ class Distribution(NamedTuple):
     ca_file:   a machine has this distribution if this file exists
     cert_file: the client certificate; key_file: its key. A `*` stands for the name of the machine
     metrics:   the ports with metrics apart from the client port, the preferred one first
+    unit:      the systemd unit that runs etcd and has its log; "" if it runs in a container
+    log_files: the pattern of the container's log, including the rotated files
+    process:   the name of the process that etcd is a part of
     """
 
     name: str
@@ -31,36 +33,71 @@ class Distribution(NamedTuple):
     key_file: str
     port: int = DEFAULT_PORT
     metrics: tuple[MetricsPort, ...] = ()
+    unit: str = ""
+    log_files: str = ""
+    process: str = "etcd"
 
 
-def _in_folder(
-    name: str, folder: str, ca: str, client: str, port: int = DEFAULT_PORT, metrics: tuple[MetricsPort, ...] = ()
-) -> Distribution:
-    return Distribution(name, f"{folder}/{ca}", f"{folder}/{client}.crt", f"{folder}/{client}.key", port, metrics)
+def _files(folder: str, ca: str, client: str) -> tuple[str, str, str]:
+    return f"{folder}/{ca}", f"{folder}/{client}.crt", f"{folder}/{client}.key"
 
 
 _PLAIN: Final = MetricsPort(2381, is_encrypted=False)
 _RANCHER: Final = (MetricsPort(2382, is_encrypted=True), _PLAIN)
 _KUBESPRAY: Final = "/etc/ssl/etcd/ssl"
 _BITNAMI: Final = "/opt/bitnami/etcd/certs/client"
+_STATIC_POD: Final = "/var/log/pods/kube-system_etcd-*/etcd/*.log*"
 
 DISTRIBUTIONS: Final = (
     # kubespray comes before kubeadm, which it uses for everything but etcd.
-    Distribution("kubespray", f"{_KUBESPRAY}/ca.pem", f"{_KUBESPRAY}/admin-*.pem", f"{_KUBESPRAY}/admin-*-key.pem"),
-    _in_folder("kubeadm", "/etc/kubernetes/pki/etcd", "ca.crt", "healthcheck-client", metrics=(_PLAIN,)),
-    _in_folder("k3s", "/var/lib/rancher/k3s/server/tls/etcd", "server-ca.crt", "client", metrics=_RANCHER),
-    _in_folder("RKE2", "/var/lib/rancher/rke2/server/tls/etcd", "server-ca.crt", "client", metrics=_RANCHER),
-    _in_folder("k0s", "/var/lib/k0s/pki", "etcd/ca.crt", "apiserver-etcd-client"),
-    _in_folder(
-        "OpenShift",
-        "/etc/kubernetes/static-pod-resources/etcd-certs",
-        "configmaps/etcd-all-bundles/server-ca-bundle.crt",
-        "secrets/etcd-all-certs/etcd-peer-*",
-        metrics=(MetricsPort(2381, is_encrypted=True), MetricsPort(9978, is_encrypted=True)),
+    Distribution(
+        "kubespray", f"{_KUBESPRAY}/ca.pem", f"{_KUBESPRAY}/admin-*.pem", f"{_KUBESPRAY}/admin-*-key.pem", unit="etcd"
     ),
-    _in_folder("kOps", "/srv/kubernetes/kube-apiserver", "etcd-ca.crt", "etcd-client", port=4001),
-    _in_folder("MicroK8s", "/var/snap/microk8s/current/certs", "ca.crt", "server", port=12379),
-    _in_folder("Talos", "/system/secrets/etcd", "ca.crt", "admin", metrics=(MetricsPort(2383, is_encrypted=True),)),
+    Distribution(
+        "kubeadm",
+        *_files("/etc/kubernetes/pki/etcd", "ca.crt", "healthcheck-client"),
+        metrics=(_PLAIN,),
+        log_files=_STATIC_POD,
+    ),
+    Distribution(
+        "k3s",
+        *_files("/var/lib/rancher/k3s/server/tls/etcd", "server-ca.crt", "client"),
+        metrics=_RANCHER,
+        unit="k3s",
+        process="k3s-server",
+    ),
+    Distribution(
+        "RKE2",
+        *_files("/var/lib/rancher/rke2/server/tls/etcd", "server-ca.crt", "client"),
+        metrics=_RANCHER,
+        log_files=_STATIC_POD,
+    ),
+    Distribution("k0s", *_files("/var/lib/k0s/pki", "etcd/ca.crt", "apiserver-etcd-client"), unit="k0scontroller"),
+    Distribution(
+        "OpenShift",
+        *_files(
+            "/etc/kubernetes/static-pod-resources/etcd-certs",
+            "configmaps/etcd-all-bundles/server-ca-bundle.crt",
+            "secrets/etcd-all-certs/etcd-peer-*",
+        ),
+        metrics=(MetricsPort(2381, is_encrypted=True), MetricsPort(9978, is_encrypted=True)),
+        log_files="/var/log/pods/openshift-etcd_etcd-*/etcd/*.log*",
+    ),
+    Distribution(
+        "kOps",
+        *_files("/srv/kubernetes/kube-apiserver", "etcd-ca.crt", "etcd-client"),
+        port=4001,
+        log_files="/var/log/etcd.log",
+    ),
+    Distribution(
+        "MicroK8s",
+        *_files("/var/snap/microk8s/current/certs", "ca.crt", "server"),
+        port=12379,
+        unit="snap.microk8s.daemon-etcd",
+    ),
+    Distribution(
+        "Talos", *_files("/system/secrets/etcd", "ca.crt", "admin"), metrics=(MetricsPort(2383, is_encrypted=True),)
+    ),
     Distribution(
         "Bitnami",
         f"{_BITNAMI}/ca.crt",
@@ -74,11 +111,24 @@ DISTRIBUTIONS: Final = (
 METRICS_PORTS: Final = tuple(dict.fromkeys(port for one in DISTRIBUTIONS for port in one.metrics))
 """To try if the distribution is unknown."""
 
-LOG_UNITS: Final = ("etcd", "k3s", "k0scontroller", "snap.microk8s.daemon-etcd")
-LOG_FILES: Final = (
-    "/var/log/pods/kube-system_etcd-*/etcd/*.log*",
-    "/var/log/pods/openshift-etcd_etcd-*/etcd/*.log*",
-    "/var/log/etcd.log",
-)
+LOG_UNITS: Final = tuple(one.unit for one in DISTRIBUTIONS if one.unit)
+LOG_FILES: Final = tuple(dict.fromkeys(one.log_files for one in DISTRIBUTIONS if one.log_files))
 """The units in the journal and the files that have the log of a member on one of `CLIENT_PORTS`."""
 CLIENT_PORTS: Final = frozenset(one.port for one in DISTRIBUTIONS)
+_PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
+_LAST_LINES: Final = 500
+
+
+def programs_of(ca_file: str = "", *, needs_sudo: bool = False) -> dict[str, str]:
+    """Return `Capabilities.programs` for the distribution that has this CA file, or else for etcd under systemd."""
+    found = next((one for one in DISTRIBUTIONS if one.ca_file == ca_file), _PACKAGE)
+    programs = {"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": found.unit or "etcd", "process": found.process}
+    if found.unit:
+        sudo = "sudo " * needs_sudo
+        journal = f"{sudo}journalctl -u {found.unit}"
+        programs |= {"systemctl": f"{sudo}systemctl", "log": journal + " {period}", "whole_log": journal}
+    elif files := found.log_files.removesuffix("*"):
+        # Only root can list these folders, so its shell has to expand the pattern.
+        readers = {"log": f"tail -n {_LAST_LINES}", "whole_log": "cat"}
+        programs |= {name: shlex.join(["sudo", "sh", "-c", f"{one} {files}"]) for name, one in readers.items()}
+    return programs

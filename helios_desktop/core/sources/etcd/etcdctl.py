@@ -14,7 +14,7 @@ from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
 _OPTIONS: Final = ("endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "user")
 _DEFAULT_ENDPOINT: Final = f"http://127.0.0.1:{DEFAULT_PORT}"
 _MAX_LENGTH: Final = 500
-_SSH_SETTINGS: Final = ("User", "Port", "HostName", "ProxyJump")
+_SSH_SETTINGS: Final = ("User", "Port", "HostName", "HostKeyAlias", "ProxyJump")
 _SSH_VALUE: Final = re.compile(r"[\w:\[][\w.:@,/\[\]-]{0,500}", re.ASCII)
 
 
@@ -38,7 +38,7 @@ def with_login(access: ToolAccess, user: str, variables: Collection[str]) -> Too
     options = {
         name: value
         for name, value in {**access.options, "user": user}.items()
-        if value and (access.host or f"ETCDCTL_{name.upper().replace('-', '_')}" not in variables)
+        if value and (access.runs_on_host or f"ETCDCTL_{name.upper().replace('-', '_')}" not in variables)
     }
     return replace(access, options=options)
 

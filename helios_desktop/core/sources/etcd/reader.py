@@ -25,7 +25,7 @@ from helios_desktop.core.model.report import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd import metrics
-from helios_desktop.core.sources.etcd.distributions import PROGRAMS
+from helios_desktop.core.sources.etcd.distributions import programs_of
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_command, ssh_arguments
 from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
 from helios_desktop.core.sources.etcd.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
@@ -59,7 +59,7 @@ CAPABILITIES: Final = Capabilities(
         "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected. "
         "Connect with ssh://, or start etcd with --listen-metrics-urls and specify that port with --metrics-port."
     ),
-    programs=PROGRAMS,
+    programs=programs_of(),
 )
 _KEPT_DATA_HASHES: Final = 16
 """A confirmed difference must outlast later comparisons that have no result."""
@@ -128,9 +128,15 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
         contact_timeout_ns=change.slowdown * CAPABILITIES.contact_timeout_ns,
         slowdown=change.slowdown,
     )
-    if change.tool is not None:
-        programs = {**CAPABILITIES.programs, "etcdctl": etcdctl_command(change.tool)}
-        capabilities = replace(capabilities, programs=programs, tool_login=ssh_arguments(change.tool))
+    if (tool := change.tool) is not None:
+        programs = programs_of(tool.options.get("cacert", ""), needs_sudo=tool.needs_sudo)
+        capabilities = replace(
+            capabilities,
+            programs=programs | {"etcdctl": etcdctl_command(tool)},
+            login=ssh_arguments(tool),
+            is_own_login=tool.is_own_host,
+            has_tool_there=tool.runs_on_host,
+        )
     return Reading(memory, report, capabilities)
 
 
@@ -249,6 +255,9 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             interval = LinkBytes(since_ns, _before(at_ns, scrape.took_ms), scrape.count(metrics.LINK_HEARTBEATS))
             memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
+    linked_ns = report.measurements[-1].linked_ns if report.measurements else None
+    if links is not None and links >= sum(one.is_started for one in memory.listed.members) - 1:
+        linked_ns = at_ns
     syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
     round_trips = metrics.round_trips_ms(scrape)
     names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
@@ -276,6 +285,7 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         sent_bytes=min(raft_bytes(scrape, version), MAX_INT64),
         links=links,
         links_since_ns=links_since_ns,
+        linked_ns=linked_ns,
         size_bytes=scrape.count(metrics.SIZE) or None,
         used_bytes=scrape.count(metrics.USED) or None,
         quota_bytes=scrape.count(metrics.QUOTA) or None,

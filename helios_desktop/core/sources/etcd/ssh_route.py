@@ -338,15 +338,16 @@ class SshRoute:
     def tool_access(self) -> ToolAccess:
         """See `Route`. It runs on the machine, unless the certificates are here. Then the user needs a tunnel."""
         site, tls, address = self._site, self._endpoint.tls, self._located
-        if site is None or address is None or self._has_own_files:
-            return ToolAccess(
-                etcdctl_options(None, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
-            )
-        found = site.distribution
-        files = ("", "", "") if found is None else (found.ca_file, found.cert_file, found.key_file)
-        address = replace(address, scheme="https") if self.is_encrypted else address
-        options = etcdctl_options(address, *files, skips_verify=tls.skips_verify)
-        return ToolAccess(options, site.machine.address.host, site.needs_sudo, site.machine.overrides)
+        options = etcdctl_options(None, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
+        if site is None or address is None:
+            return ToolAccess(options)
+        if not self._has_own_files:
+            found = site.distribution
+            files = ("", "", "") if found is None else (found.ca_file, found.cert_file, found.key_file)
+            address = replace(address, scheme="https") if self.is_encrypted else address
+            options = etcdctl_options(address, *files, skips_verify=tls.skips_verify)
+        host, settings = site.machine.address.host, site.machine.overrides
+        return ToolAccess(options, host, site.needs_sudo, settings, site.is_local, self._has_own_files)
 
     async def close(self) -> None:
         """End the logins that no other route uses."""

@@ -156,6 +156,7 @@ class SshMachine:
     def overrides(self) -> dict[str, str]:
         """The settings of ssh that the login adds to those of the host. `Address` has checked their values."""
         values = {"User": self.address.user, "Port": self.address.port, "HostName": self.peer}
+        values["HostKeyAlias"] = self.peer if "hostkeyalias" in self._settings else ""
         values["ProxyJump"] = jump_hosts_text(self._machines.jump_hosts)
         return {name: str(value) for name, value in values.items() if value}
 
@@ -180,8 +181,6 @@ class SshMachine:
             yield "-oBatchMode=yes"
         if "gssapidelegatecredentials" in settings:
             yield "-oGSSAPIDelegateCredentials=no"  # like the agent, a Kerberos ticket is not needed there
-        if self.peer and "hostkeyalias" in settings:
-            yield f"-oHostKeyAlias={self.peer}"
         # This timeout would also run while a jump host waits for the user.
         may_wait = has_user and self._machines.may_ask and not settings.keys().isdisjoint({"proxyjump", "proxycommand"})
         if settings.get("connecttimeout", "none") == "none" and not may_wait:

@@ -23,7 +23,7 @@ from helios_desktop.core.model.report import (
     with_status,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.distributions import PROGRAMS
+from helios_desktop.core.sources.etcd.distributions import programs_of
 from helios_desktop.core.sources.reader import Reader, Reading
 
 NAME: Final = "etcd logs"
@@ -35,7 +35,7 @@ CAPABILITIES: Final = Capabilities(
     status_period_ns=10 * 365 * 86_400 * NS,  # a status is valid until the next one
     has_topics=False,
     reports_latency=False,
-    programs=PROGRAMS,
+    programs=programs_of(),
 )
 _MAX_CONDITIONS: Final = 256
 _LAST_NS: Final = 9 * 10**18
