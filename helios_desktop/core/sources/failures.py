@@ -181,7 +181,7 @@ _NEXT_STEPS: Final = {
     "sshd refused another session": "Set MaxSessions to at least 3 in its sshd_config, then reconnect.",
     "the node's client certificate": "Renew it on the node, for example with `kubeadm certs renew all`. The new one "
     "is used immediately.",
-    "by the node's CA": "Check the certificates of etcd on the node, and renew them if they have expired.",
+    "by the node's CA": "Check that etcd's certificates on the node have not expired, and fit any --tls-server-name.",
     "the node has the certificates": "Check the port, or remove the files of the earlier installation.",
     "no certificates in a known place": "Set a CA file, a client certificate and its key: SSH then forwards the port.",
     "requires a client certificate": "Set a client certificate and its key (--cert, --key).",

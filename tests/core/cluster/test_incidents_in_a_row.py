@@ -1,4 +1,4 @@
-"""A fault that comes soon after another one is not mistaken for it. The recordings are of a real, idle etcd."""
+"""A fault that comes soon after another one is not mistaken for it. The recordings are of a real etcd."""
 
 import lzma
 from pathlib import Path
@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
+from tests.core.cluster.polled import PolledCluster
 
 
 @pytest.mark.parametrize(
@@ -32,3 +33,15 @@ def test_freeze_after_a_restart_is_an_incident_of_its_own(
         assert not {"rolling_restart", "disk_hangs"} & {finding.cause for finding in state.health.findings}
     assert [(one.cause, one.nodes) for one in resolved] == [("stopped", killed), ("frozen", frozen)]
     assert all(one.severity >= Severity.WARNING for one in resolved)
+
+
+@pytest.mark.parametrize(("down_s", "causes"), [(10, ["rolling_restart"]), (70, ["stopped", "stopped"])])
+def test_restart_continues_a_series_only_if_the_last_one_was_quick(down_s: int, causes: list[str]) -> None:
+    cluster = PolledCluster(calm_s=20)
+    for node, seconds, started_s in (("b", down_s, 20 + down_s), ("c", 10, 60 + down_s)):
+        cluster.change(node, responds=False)
+        cluster.run(seconds)
+        cluster.change(node, responds=True, started_s=started_s)
+        cluster.run(30)
+    cluster.run(150)
+    assert [one.cause for one in cluster.incidents] == causes

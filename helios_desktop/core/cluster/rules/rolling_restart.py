@@ -1,7 +1,8 @@
-"""Members are restarted one at a time, at most 2 min apart, as in an upgrade."""
+"""Members are restarted one at a time, each within 1 min and at most 2 min apart, as in an upgrade."""
 
 from collections import Counter
 from collections.abc import Iterator
+from itertools import takewhile
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
@@ -36,6 +37,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if earlier.node != series[-1].node and _started_ns(facts, earlier) > series[-1].after_ns + NS:
             return  # both were down at the same time
         series.append(earlier)
+    # A member that was down for longer had failed.
+    series = list(takewhile(lambda one: _started_ns(facts, one) - one.after_ns <= PLANNED_NS, series))
     nodes = tuple(sorted({one.node for one in series}))
     if len(nodes) > 1:
         text = "The members are restarted one at a time, which looks like maintenance."
