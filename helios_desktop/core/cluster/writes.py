@@ -362,7 +362,13 @@ def _find_troubled(
     if outages and evidence.now_ns - (outages[-1].ended_ns or evidence.now_ns) < evidence.paced(_REQUEST_TIMEOUT_NS):
         return ()  # what fails now was sent during the outage
     found = tuple(node for node in active if piles_up(evidence, node) or _keeps_failing(evidence, node))
-    return tuple(active) if not found and waiting_s(evidence, active) >= slow_wait_s(evidence) else found
+    if found or waiting_s(evidence, active) < slow_wait_s(evidence):
+        return found
+    # Writes that wait on one member until they time out raise the average, but say nothing about the other members.
+    failing = tuple(node for node in active if _twice(evidence, node, "failed"))
+    others = [node for node in active if node not in failing]
+    is_local = failing and not any(one.pending for node in others for one in evidence.measurements(node)[-2:])
+    return failing if is_local else tuple(active)
 
 
 # --- Time without writes ----------------------------------------------------------------------------------------------

@@ -58,6 +58,7 @@ class Member:
     stale: str = ""
     listed: str = ""
     pending: int = 0
+    failed: int = 0
     size: int = 1_000_000
     used: int = 1_000_000
     is_defragmenting: bool = False
@@ -168,6 +169,7 @@ class PolledCluster(Scene):
             metrics.USED: member.used,
             metrics.QUOTA: QUOTA,
             metrics.PENDING: member.pending,
+            metrics.FAILED: member.failed,
             metrics.DEFRAGMENTING: member.is_defragmenting + 0,
             metrics.SYNCS: member.syncs,
             metrics.SYNC_SECONDS: member.syncs * member.sync_ms / 1000,

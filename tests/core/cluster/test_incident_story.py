@@ -193,7 +193,7 @@ def lab_story(name: str) -> IncidentStory:
 def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
     story = lab_story("too-many-requests-on-a-busy-machine")
     assert (story.title, story.incident.outages) == ("n1 was overloaded", 1)
-    assert "then slow or failing for" in story.impact.what
+    assert "then slow or failing for at least" in story.impact.what
     assert story.incident.writes_text == "Writes were slow or failed."
     assert "Writes were possible again" not in story.text
     assert story.incident.outage is not None

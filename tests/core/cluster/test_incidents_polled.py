@@ -107,3 +107,13 @@ def test_crash_loop_ends_with_its_last_restart(interval_s: int) -> None:
     assert loop.cause == "crash_loop"
     assert loop.until_ns is not None
     assert 0 <= loop.until_ns - last_ns <= 4 * NS
+
+
+@pytest.mark.parametrize(("failed", "troubled"), [(6, ("c",)), (0, ("a", "b", "c"))])
+def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: int, troubled: tuple[str, ...]) -> None:
+    cluster = PolledCluster()
+    for pending in (15, 12, 9):
+        cluster.change("c", pending=pending, failed=failed)
+        cluster.run(2)
+    assert [one.nodes for one in cluster.state.health.findings if one.cause == "slow_writes"] == [troubled]
+    assert (("slow_network", "abc") in cluster.found) == (not failed)

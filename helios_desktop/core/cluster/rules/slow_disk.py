@@ -81,6 +81,8 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
         detail=f"p99 {name} {p99}",
         value=p99_ms,
         clues=tuple(clues),
+        # It is found until the next measurement, but it ended with the last slow one.
+        lingers_ns=max(_LASTS_NS, facts.now_ns + NS - slow[-1][0].at_ns),
     )
 
 

@@ -2,6 +2,7 @@
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.polled import PolledCluster
 from tests.core.sources.etcd.captures import played, state_at
 
@@ -48,3 +49,15 @@ def test_disk_is_fast_again_only_after_fast_writes() -> None:
     cluster.change("abc", syncs=10, sync_ms=2)
     cluster.run(20)
     assert cluster.story == [("slow_disk", "b", True)]
+
+
+def test_incident_ends_with_the_last_slow_measurement() -> None:
+    cluster = PolledCluster()
+    cluster.change("b", sync_ms=400)
+    cluster.run(11)
+    repaired_ns = cluster.now_ns
+    cluster.change("b", sync_ms=2)
+    cluster.run(30)
+    (incident,) = cluster.incidents
+    assert incident.until_ns is not None
+    assert abs(incident.until_ns - repaired_ns) <= NS
