@@ -216,7 +216,7 @@ def test_peak_of_a_counter_survives_downsampling() -> None:
     few = downsampled(counter, 0, 20_000, 100, is_counter=True)
     assert len(few.values) < 400
     rates = growth(few)
-    assert (rates.values.min(), rates.values.max(), len(rates.breaks_s)) == (1, 901, 2)
+    assert [rates.values.min(), rates.values.max(), len(rates.breaks_s)] == [1, 901, 2]
     assert few.values[-1] == values[-1]
 
 
