@@ -59,6 +59,7 @@ class Graph:
     value: takes the member's report; returns None if it has no such value
     high:  a higher value is drawn like a warning
     is_low_bad: its extreme in an incident is the lowest value, not the peak
+    is_estimate: its values come from the buckets of a histogram, so that a peak can be twice the true one
     """
 
     key: str
@@ -68,6 +69,7 @@ class Graph:
     value: Callable[[MemberReport], float | None]
     high: float = math.inf
     is_low_bad: bool = False
+    is_estimate: bool = False
 
 
 Condition = Callable[[Facts], Iterable[Finding]]

@@ -210,7 +210,7 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
     names = [name for name, value in values.items() if value == worst]
     return Measured(
         kind.title,
-        kind.text(worst),
+        kind.extreme_text(worst),
         "lowest" if kind.is_low_bad else "peak",
         kind.text(float(np.median(np.concatenate([one.high[one.columns] for _key, one in lines])))),
         kind.text(kind.high) if math.isfinite(kind.high) else "",

@@ -181,6 +181,11 @@ class GraphKind(NamedTuple):
     high: float = math.inf
     is_low_bad: bool = False
     explanation: str = ""
+    is_estimate: bool = False
+
+    def extreme_text(self, value: float) -> str:
+        """Return a peak or a lowest value with its unit."""
+        return "≈" * self.is_estimate + self.text(value)
 
     def text(self, value: float) -> str:
         """Return a value with its unit."""
@@ -196,7 +201,7 @@ GRAPH_KINDS: Final = {
     "lag": GraphKind("Lag", "", ("lag",), explanation="Committed entries that a member has not applied yet."),
     "term": GraphKind("Term", "", ("term",)),
 } | {
-    key: GraphKind(one.title, one.unit, ("measured",), one.high, one.is_low_bad, one.explanation)
+    key: GraphKind(one.title, one.unit, ("measured",), one.high, one.is_low_bad, one.explanation, one.is_estimate)
     for key, one in GRAPHS.items()
 }
 
@@ -330,7 +335,7 @@ def graph(
         word = "lowest seen" if has_gap else "lowest"
     return ReportGraph(
         shown.title,
-        shown.text(float(since.min() if is_low else since.max())) if len(since) else "",
+        shown.extreme_text(float(since.min() if is_low else since.max())) if len(since) else "",
         word,
         f"usually {shown.text(float(np.median(before)))}" if len(before) else "",
         lines,

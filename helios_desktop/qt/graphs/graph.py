@@ -275,7 +275,7 @@ class GraphRow:
         if sign * value < sign * usual_value:
             detail = "no drop" if sign < 0 else "no rise"  # a peak beside a higher usual value reads like a mistake
         return GraphReading(
-            text(value),
+            "≈" * self.definition.is_estimate + text(value),
             detail,
             name,
             is_high=value > self.definition.high,

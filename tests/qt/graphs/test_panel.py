@@ -651,6 +651,7 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"], "only two have room"
     disk, commits = panel.graphs
     assert (disk.reading.extreme, disk.reading.line, disk.reading.is_high) == ("peak", incident.node, True)
+    assert disk.reading.value.startswith("≈")
     assert disk.reading.point is not None
     assert disk.reading.point[1] == max(value for _at_s, _name, value in disk.values())
     assert disk.reading.detail.startswith("usually")

@@ -99,7 +99,8 @@ def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
         return next((_p99_ms(writes) for writes in report.measurements[-1].writes if writes.name == name), None)
 
     explanation = f"How long the disk of each member takes to write {what}, 99th percentile."
-    return Graph(key, f"{name[:1].upper()}{name[1:]} p99", "ms", explanation, value, slow_ms)
+    explanation += " It is estimated from a histogram, and can be up to twice the true value."
+    return Graph(key, f"{name[:1].upper()}{name[1:]} p99", "ms", explanation, value, slow_ms, is_estimate=True)
 
 
 RULE = Rule(
