@@ -308,7 +308,8 @@ async def _serve(
             url = _public_url(port, config.server)
             _print_status(config, f"serving {node} at {url}" if node else f"open {url} in a browser")
         if len(gateway.ports) == 1:
-            _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url}")
+            user = "admin" if accounts.is_demo() else "NAME"
+            _print_status(config, f"to see the whole cluster in the app, run: helios-desktop {url} --user {user}")
 
     return await service.run(announce)
 

@@ -210,7 +210,11 @@ def _graphs(moment: Moment, choices: Choices, width: int, room: int) -> list[Con
 def _incidents(moment: Moment, choices: Choices, width: int, height: int) -> list[Content]:
     selected, inner, rows = selected_row(moment, choices), width - cells.BOX_MARGIN - 2, []
     first = max(0, selected - height + 3)
-    present = "The health is unknown." if moment.health.level is Health.UNKNOWN else "No incidents seen so far."
+    present = (
+        "The health is unknown. Enter shows why."
+        if moment.health.level is Health.UNKNOWN
+        else "No incidents seen so far."
+    )
     present = present if moment.first_ns is None else "No incidents."
     for number, incident in enumerate(listed(moment)[first : first + height - 2], first):
         row = left((present, QUIET), inner) if incident is None else incident_row(moment, incident, inner)

@@ -303,7 +303,7 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     if not is_polled:
         parts.append(plural(counters.pushed, "notification"))
     if counters.inferred:  # only changes that the gateway should have pushed, so fewer than there are inferred events
-        parts.append(f"{plural(counters.inferred, 'change')} inferred without one")
+        parts.append(f"{plural(counters.inferred, 'change')} inferred")
     if counters.rest_responses and not is_polled:
         parts.append(plural(counters.rest_responses, "REST response"))
     if observer.clock_offset_ns is not None:

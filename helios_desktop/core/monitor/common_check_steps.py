@@ -174,7 +174,8 @@ class SessionChecks:
             text = f"{report.node} is a learner, and does not know the other members."
             return note(text, "Connect to a voting member.")
         members = sorted(self._state.members)
-        return ok(f"The cluster has {plural(len(members), 'member')}: {detail_of(', '.join(members))}.")
+        text = f"The cluster has {plural(len(members), 'member')}: {detail_of(', '.join(members))}."
+        return ok(text + " This check does not show whether the others are up." * (len(members) > 1))
 
     async def try_metrics(self) -> Verdict:
         """Wait for the first metrics."""

@@ -305,8 +305,8 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
 
 
 def cited(strong: str, text: str = "", source: str = "", link: str = "", quote: str = "") -> str:
-    """Return a statement, and below it a quote and its source, which is a link; "" if there is no statement."""
-    below = f'<p class="quote">{html.escape(quote)}</p>' if quote else ""
+    """Return a statement, and below it its source, with a quote or as a link; "" if there is no statement."""
+    below = f'<p class="quote">{html.escape(quote)}</p><p class="faint">{html.escape(source)}</p>' if quote else ""
     below += f'<p><a class="source" href="{link}">{html.escape(source or "Message")} ›</a></p>' if link else ""
     return f'<p class="item">{_emphasized(strong, text)}</p>{below}' if strong or text else ""
 

@@ -125,7 +125,9 @@ class IncidentDetails(DetailsPage):
     def _evidence(self, evidence: Sequence[EvidenceLine]) -> Iterator[str]:
         short = self._view.names.shorten
         for number, line in enumerate(evidence):
-            link, below = ("", "") if line.message is None else self.message(f"{number}", line.message.text)
+            # What is kept of a log line is not its original text.
+            raw = None if line.quote else line.message
+            link, below = ("", "") if raw is None else self.message(f"{number}", raw.text)
             yield cited(short(line.what), short(line.more), short(line.source), link, line.quote) + below
 
     def _blind_spot(self) -> str:

@@ -204,7 +204,8 @@ class ExportDialog(WritingDialog):
         note = f"first {shown} of {count_text(count)} rows"
         if self.format is Format.CSV:
             note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
-        self.preview_note.setText(note if self.format.has_events else "")
+        notes = [note] * self.format.has_events + ["with a .meta.json beside it"] * (not self.format.has_meta_line)
+        self.preview_note.setText("; ".join(notes))
         self.size_note.setText(f"{count_text(count, 'event')}, about {size_text(round(count * self._row_size))}")
 
     def _copy(self) -> None:

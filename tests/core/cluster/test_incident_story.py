@@ -92,7 +92,10 @@ def test_incident_that_is_over_needs_no_state() -> None:
     _truth, (incident,), _state = lab_incidents("power-off-leader")
     story = incident_story(incident, ClusterState(), UTC)
     assert story.title == "n1 was stopped"
-    assert story.why == "The process of the leader terminated, and the other members elected a new leader."
+    assert (
+        story.why
+        == "The process of the leader ended, or its machine went down. The other members elected a new leader."
+    )
     assert story.impact.what.startswith("Stopped for 0.9 to 3.1")
     assert [one.what for one in story.marks] == [
         "n1 stopped responding",

@@ -276,7 +276,7 @@ class RestChecks:
             self.token = self._login.token
             return ok(self._describe_login(self._login))
         if not self.token:
-            advice = "Enter a username or a token."
+            advice = "Set a username (--user) or a token."
             return Verdict(Outcome.FAILED, "No username or token given.", advice, Cause.BAD_CREDENTIALS)
         expires_s = token_expiry_s(self.token)
         if expires_s is None:

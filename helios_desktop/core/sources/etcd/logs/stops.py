@@ -20,6 +20,8 @@ _CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|c
 _REFUSED: Final = re.compile("connection refused")
 _RECONNECT_NS: Final = NS // 2
 """A connection that is back sooner was only replaced. That happens long after a machine is back."""
+_EXACT_NS: Final = 4 * NS
+"""If the end of a process is less certain than this, the member was down for "at least" as long as is said."""
 
 
 class ProcessEnd(Enum):
@@ -73,7 +75,7 @@ class Downtime:
             lines=tuple(entry.line for entry in self.evidence),
             is_lost=True,
             is_probable=is_seen_by_peers,
-            is_begin_seen=self.ended[1] - self.ended[0] < 3 * past.timers(self.member).longest_ns,
+            is_begin_seen=self.ended[1] - self.ended[0] < _EXACT_NS,
         )
 
 
