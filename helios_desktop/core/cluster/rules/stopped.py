@@ -111,10 +111,10 @@ RULE = Rule(
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,
-        Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
         Step(
             "Check the system log for an out-of-memory kill.",
             command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
         ),
+        Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
     ),
 )
