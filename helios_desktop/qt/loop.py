@@ -166,6 +166,11 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
         self._ready_timer.timeout.connect(self._run_ready)
         super().__init__(app)
 
+    def run_forever(self) -> object:
+        """Run until `stop`, beginning with the callbacks that have waited."""
+        self._ready_timer.start(0)
+        return super().run_forever()
+
     def close(self) -> None:
         """Run no more callbacks."""
         self._ready_timer.stop()
@@ -181,7 +186,8 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
 
     def _run_ready(self) -> None:
         """Run the ready callbacks. Those that they schedule run in the next iteration, after Qt's events."""
-        number = len(self._ready)
+        # Qt can process events while this loop does not run. Since Python 3.14, a task that is resumed then is lost.
+        number = len(self._ready) if self.is_running() else 0
         while number and self._ready:  # a callback can run Qt's loop, which then runs the others
             number -= 1
             handle = self._ready.popleft()

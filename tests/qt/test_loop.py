@@ -13,6 +13,7 @@ from PySide6.QtCore import QEventLoop, QTimer
 from PySide6.QtWidgets import QApplication, QDialog
 
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
 from tests.qt.recordings import Until
 
@@ -214,3 +215,13 @@ async def test_a_failing_task_is_shown_and_a_cancelled_one_is_not(until: Until) 
     await until(lambda: bool(failures))
     await tasks.close()
     assert [str(failure) for failure in failures] == ["no"]
+
+
+def test_callback_waits_while_only_qt_runs(qapp: QApplication) -> None:
+    ran: list[bool] = []
+    with asyncio.Runner(loop_factory=lambda: new_loop(qapp)) as runner:
+        runner.get_loop().call_soon(ran.append, True)
+        qapp.processEvents()
+        assert not ran
+        runner.run(asyncio.sleep(0))
+    assert ran

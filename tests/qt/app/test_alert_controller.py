@@ -1,6 +1,5 @@
 """Alerts in the real window: the count in the title, the way to the event, and none in a replay."""
 
-import asyncio
 import json
 import shlex
 import sys
@@ -61,9 +60,6 @@ async def desk(
     made = Desk(program, host, AlertController(qapp, program, host.window, live))
     host.window.show()
     made.telling.begin()
-    # Between a fixture and its test, Qt runs tasks without asyncio knowing the loop, so they must be waiting by then.
-    for _step in range(5):
-        await asyncio.sleep(0)
     yield made
     await made.telling.close()
     await host.shut_down()
