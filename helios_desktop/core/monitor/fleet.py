@@ -11,7 +11,7 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.credentials import RefusedPasswords
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.tasks import Tasks, shielded
 
 OnMonitor = Callable[[Monitor], None]
 """Receives each new monitor of a cluster."""
@@ -116,7 +116,7 @@ class Fleet:
         if self._demo is None:
             self._demo = asyncio.get_running_loop().create_future()
             self._create_task(self._run_demo(self._demo, self._previous_tasks(None)), None)
-        opened = await asyncio.shield(self._demo)
+        opened = await shielded(self._demo)
         await opened.is_ready.wait()
         return opened
 

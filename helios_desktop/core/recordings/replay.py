@@ -3,7 +3,7 @@
 import asyncio
 import sqlite3
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -261,18 +261,21 @@ async def open_replay(path: Path, config: ClusterConfig, at_ns: int | None = Non
 
     def load() -> tuple[JournalReader, ReplayPosition, int, int]:
         reader = JournalReader(path)
-        try:
-            span_ns = _span_of(reader)
-            # The first observation may have another number than 1, because retention deletes the oldest ones.
-            position = position_at(reader, reader.seq_at(span_ns[0] if at_ns is None else max(span_ns[0], at_ns)))
-        except BaseException:
-            with suppress(sqlite3.Error):
-                reader.close()
-            raise
+        on_failure.callback(_close_quietly, reader)
+        span_ns = _span_of(reader)
+        # The first observation may have another number than 1, because retention deletes the oldest ones.
+        position = position_at(reader, reader.seq_at(span_ns[0] if at_ns is None else max(span_ns[0], at_ns)))
         return reader, position, span_ns[0], max(span_ns)
 
-    reader, position, first_ns, last_ns = await in_thread(load)
+    with ExitStack() as on_failure:  # this task can also be cancelled after `load` has succeeded
+        reader, position, first_ns, last_ns = await in_thread(load)
+        on_failure.pop_all()
     return Replay(reader, config, position, first_ns if at_ns is None else at_ns, first_ns, last_ns)
+
+
+def _close_quietly(reader: JournalReader) -> None:
+    with suppress(sqlite3.Error):
+        reader.close()
 
 
 def _span_of(reader: JournalReader) -> tuple[int, int]:

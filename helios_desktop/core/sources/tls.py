@@ -1,5 +1,6 @@
 """TLS for all sources: the trusted certificates, the client certificate, and their renewal without a restart."""
 
+import ctypes
 import functools
 import logging
 import os
@@ -119,8 +120,8 @@ def rereadable(path: str) -> str:
 
 @functools.cache
 def _copy_in_memory(path: str) -> str:
-    assert sys.platform == "linux"  # noqa: S101 - for the type checker
-    copy = Path(f"/proc/self/fd/{os.memfd_create('pem')}")
+    # The Python builds of conda-forge lack `os.memfd_create`. 1 is MFD_CLOEXEC.
+    copy = Path(f"/proc/self/fd/{ctypes.CDLL(None).memfd_create(b'pem', 1)}")
     copy.write_bytes(Path(path).read_bytes())
     return str(copy)
 

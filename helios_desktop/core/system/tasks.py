@@ -9,10 +9,12 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator, Callable, Coroutine
 from contextlib import asynccontextmanager
-from typing import Any, Final
+from typing import Any, Final, TypeVar
 
 FIRST_PAUSE_S: Final = 1.0
 MAX_PAUSE_S: Final = 30.0
+
+T = TypeVar("T")
 
 _log = logging.getLogger(__name__)
 
@@ -25,6 +27,13 @@ def report_error(error: BaseException, name: str = "a background task") -> None:
 def error_name(error: BaseException) -> str:
     """Return the type of an unexpected error. Its message is left out, because it can contain a secret."""
     return error_name(error.exceptions[0]) if isinstance(error, BaseExceptionGroup) else type(error).__name__
+
+
+async def shielded(future: asyncio.Future[T]) -> T:
+    """Like `asyncio.shield`, which since Python 3.14 logs a later exception even if another task handles it."""
+    if not future.done():
+        await asyncio.wait({future})
+    return future.result()
 
 
 class Tasks:

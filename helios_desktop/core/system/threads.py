@@ -7,6 +7,8 @@ from collections.abc import Callable
 from contextvars import ContextVar
 from typing import Final, TypeVar
 
+from helios_desktop.core.system.tasks import shielded
+
 T = TypeVar("T")
 Progress = Callable[[float], None]
 IsCancelled = Callable[[], bool]
@@ -32,7 +34,7 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
 
     running = asyncio.ensure_future(asyncio.to_thread(run))
     try:
-        return await asyncio.shield(running)
+        return await shielded(running)
     except asyncio.CancelledError:
         cancelled.set()
         await asyncio.wait({running})

@@ -70,7 +70,7 @@ class StartController:
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the action for the example, which the page offers only until a cluster is saved."""
-        text = "Open the e&xample of an etcd incident"
+        text = "Open the example o&f an etcd incident"
         return (Action("recording.example", text, self._show_example, MenuSection.CLUSTERS, synonyms="slow disk"),)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:

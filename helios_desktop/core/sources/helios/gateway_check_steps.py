@@ -41,6 +41,7 @@ from helios_desktop.core.sources.helios.session import close_text
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.system.tasks import shielded
 
 PING_INTERVAL_S: Final = 2.0
 
@@ -88,7 +89,7 @@ class CheckSocket:
         """Open the socket. Raises `CallError`."""
         # Shielded, because `close` decides when a socket that is being opened can be closed.
         self._opening = asyncio.create_task(self._gateway.open_socket(token), name="check: open socket")
-        await asyncio.shield(self._opening)
+        await shielded(self._opening)
         self._opened_ns = self._now_ns()
 
     async def receive_until(self, is_done: Callable[[], bool], max_age_s: float) -> bool:

@@ -55,6 +55,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.rest import RestCall, calls_for
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.system.tasks import shielded
 
 _log = logging.getLogger(__name__)
 
@@ -355,7 +356,7 @@ class HeliosSession:
         """Read from a WebSocket from when it opens until it has closed."""
         try:
             # Shielded, because `_shutdown` decides when a socket that is being opened can be closed.
-            ws = await asyncio.shield(opening)
+            ws = await shielded(opening)
         except CallError as error:
             self._opening = None
             self._add_input(SocketClosed(epoch, error.failure))
