@@ -8,6 +8,7 @@ import sqlite3
 import threading
 import time
 from collections.abc import Iterator
+from contextlib import closing
 from pathlib import Path
 from typing import Any, Final
 
@@ -68,7 +69,7 @@ def hostile_gateway() -> Iterator[str]:
 
 def observations_in(path: Path) -> int:
     try:
-        with sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True) as connection:
+        with closing(sqlite3.connect(f"{path.as_uri()}?mode=ro", uri=True)) as connection:
             return int(connection.execute("SELECT coalesce(sum(last_seq - first_seq + 1), 0) FROM chunk").fetchone()[0])
     except sqlite3.Error:
         return 0

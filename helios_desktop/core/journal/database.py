@@ -290,8 +290,9 @@ def _connect_guarded(uri: str) -> GuardedConnection:
     connection = sqlite3.connect(
         uri, uri=True, timeout=BUSY_S, isolation_level="IMMEDIATE", check_same_thread=False, factory=GuardedConnection
     )
-    # Recommended for untrusted files (SQLite, "Defense Against The Dark Arts").
-    connection.execute("PRAGMA trusted_schema = OFF")
+    # Recommended for untrusted files (SQLite, "Defense Against The Dark Arts"). Unlike `execute`, this cannot be
+    # cancelled, which would leave the connection open.
+    connection.cursor().execute("PRAGMA trusted_schema = OFF")
     return connection
 
 
