@@ -165,7 +165,11 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 def slow_wait_s(evidence: Evidence) -> float:
     """Return from which wait on writes are slow. One through a follower needs two of the usual round trips anyway."""
     known = (one.value for observer in evidence.valid.values() for one in observer.report.round_trips.values())
-    usual_ms = (min(one.ms, one.usual_ms) for one in known)
+    # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
+    watched_ns = evidence.state.writes.since_ns + evidence.paced(2 * _WARM_UP_NS)
+    delays = [one for one in evidence.state.open_incidents if one.cause in ("slow_network", "slow_link")]
+    delayed_ns = min((one.since_ns for one in delays if one.since_ns > watched_ns), default=evidence.now_ns)
+    usual_ms = (min(one.ms, one.usual_ms) for one in known if one.first_ns <= delayed_ns)
     return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
 
 

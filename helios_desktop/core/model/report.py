@@ -316,11 +316,13 @@ class PeerRoundTrip(Struct, frozen=True, gc=False):
 
     before_ms: the value before, about 30 s earlier; 0 if that is unknown
     usual_ms:  it has been at most this at some time since the member started
+    first_ns:  when the first value for this peer arrived
     """
 
     ms: float
     before_ms: float
     usual_ms: float
+    first_ns: int = 0
 
 
 class Certificate(Struct, frozen=True, gc=False):

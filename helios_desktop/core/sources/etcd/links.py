@@ -67,12 +67,12 @@ def next_round_trip(
 ) -> Sourced[PeerRoundTrip]:
     """Return what is known after a member has published a round trip. On a link that is cut, it repeats the last."""
     if known is None:
-        return Sourced(PeerRoundTrip(ms, 0, ms / _FIRST_SHARE), observation)
+        return Sourced(PeerRoundTrip(ms, 0, ms / _FIRST_SHARE, observation.received_ns), observation)
     passed_ns = observation.received_ns - known.at_ns
     if passed_ns < _SUCCESSIVE_NS.start or abs(ms - known.value.ms) <= _ROUNDING_MS:
         return known
     before_ms = known.value.ms if passed_ns in _SUCCESSIVE_NS else 0
-    return Sourced(PeerRoundTrip(ms, before_ms, min(ms, known.value.usual_ms)), observation)
+    return Sourced(PeerRoundTrip(ms, before_ms, min(ms, known.value.usual_ms), known.value.first_ns), observation)
 
 
 def _beat_bytes(version: str) -> int:

@@ -32,6 +32,25 @@ def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link()
     assert (cluster.story, cluster.state.health.level) == ([("distant_members", "", False)], Health.HEALTHY)
 
 
+@pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])
+def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster(calm_s: int, is_over: bool) -> None:
+    cluster = PolledCluster(calm_s=calm_s)
+    cluster.change("abc", pending=1)
+    cluster.run(10)
+    cluster.change("abc", round_trip_ms=300)
+    cluster.run(40)
+    assert cluster.story == [("slow_network", "abc", is_over)]
+
+
+def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> None:
+    cluster = publishing("abc", 300)
+    cluster.change("abc", pending=3)
+    cluster.run(10)
+    cluster.change("abc", pending=1)
+    cluster.run(18)
+    assert cluster.story == [("slow_network", "abc", True)]
+
+
 @pytest.mark.parametrize(
     ("names", "values_ms"),
     [
