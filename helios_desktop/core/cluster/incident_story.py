@@ -260,11 +260,9 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
     is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
         slow_ns = next((one.at_ns for one in incident.clues if one.cause == "slow_writes"), 0)
-        # Writes that fail soon after an outage are not counted, because they may have been sent during it.
-        is_counted = is_complete and not (outage is not None and incident.has_failed_writes)
-        about = "about" if is_counted else "at least"
         slow = "slow or failing" if incident.has_failed_writes else "slow"
-        parts.append((slow_ns, f"{slow} for {about} {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
+        # Only the seconds count in which it was proved, and the proof takes some.
+        parts.append((slow_ns, f"{slow} for at least {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
     if outage is not None:
         verb = outage.verb if outage.shortest_ns else "possibly paused"
         where = "" if outage.is_proved else " on the observed members"

@@ -196,7 +196,7 @@ class GraphKind(NamedTuple):
 
 GRAPH_KINDS: Final = {
     "latency": GraphKind("Latency p99", "ms", ("peer", "rpc"), explanation="How long the leader waits for responses."),
-    "round_trip": GraphKind("Round trip", "ms", ("round_trip",), explanation="From the leader to a member, and back."),
+    "round_trip": GraphKind("Average round trip", "ms", ("round_trip",), explanation="From the leader to a member."),
     "commit_rate": GraphKind("Commits", "/s", ("commit_rate",), is_low_bad=True),
     "lag": GraphKind("Lag", "", ("lag",), explanation="Committed entries that a member has not applied yet."),
     "term": GraphKind("Term", "", ("term",)),

@@ -158,7 +158,7 @@ def standard_graphs() -> list[GraphDefinition]:
         ),
         GraphDefinition(
             ROUND_TRIP,
-            "Round trip",
+            "Average round trip",
             LATENCIES,
             partial(_by_name, "round_trip"),
             round_trip_absence,

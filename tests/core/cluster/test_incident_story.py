@@ -127,7 +127,7 @@ def test_writes_did_not_continue_if_another_incident_stopped_or_slowed_them() ->
     _truth, (links, _killed), state = lab_incidents("followers-cut")
     assert incident_story(links, state, UTC).impact.what == "Stopped for part of the time."
     _truth, incidents, state = lab_incidents("killed-follower-and-slow-disk")
-    assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for about 3") for one in incidents)
+    assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for at least 3") for one in incidents)
 
 
 def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
@@ -156,7 +156,7 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
     _stop, disk = recorded_stories("killed-follower-and-slow-disk")
     assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
     assert disk.period.endswith("It seemed to be over when the recording stopped.")
-    assert disk.impact.what.startswith("Slow for about 3")
+    assert disk.impact.what.startswith("Slow for at least 3")
 
 
 @pytest.mark.parametrize(
