@@ -250,7 +250,8 @@ class _Grouping:
         if now_ns - (incident.until_ns or now_ns) <= _EFFECT_NS and not set(finding.nodes).isdisjoint(incident.nodes):
             return True
         if incident.until_ns is not None:
-            may_go_on = rule.scope is Scope.EFFECT or (rule.is_planned and rule.scope is Scope.CAUSE)
+            is_erratic = rule.disturbs and rule.is_about_network  # lost packets harm only now and then
+            may_go_on = rule.scope is Scope.EFFECT or (rule.is_planned and rule.scope is Scope.CAUSE) or is_erratic
             return now_ns - incident.until_ns <= _EFFECT_NS and may_go_on
         is_lasting = incident.outage is not None and now_ns - (incident.outage.ended_ns or now_ns) <= TOGETHER_NS
         present = [one for one in self.findings.get(incident.key, ()) if one.level is not Health.HEALTHY]

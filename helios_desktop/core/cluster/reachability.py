@@ -112,7 +112,9 @@ def _is_steady(node: str, witness: str, contact: PeerContact, evidence: Evidence
     if status is not None:
         return bool(status.has_leader) and status.term == leadership.term
     is_refused = node in evidence.observers and evidence.observers[node].is_refused
-    return not ((is_refused or (before is not None and before.is_lost)) and evidence.missing_links(witness))
+    # Links are counted only from the third measurement on.
+    may_lack_link = evidence.missing_links(witness) or (is_refused and len(evidence.measurements(witness)) < 3)
+    return not ((is_refused or (before is not None and before.is_lost)) and may_lack_link)
 
 
 def _own_role(valid: ObserverState | None) -> Role:
