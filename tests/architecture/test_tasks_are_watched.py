@@ -56,7 +56,7 @@ def _task_groups(tree: ast.AST) -> set[str]:
 
 
 def _takes_result(scope: ast.AST, task: str) -> bool:
-    uses = {f"await {task}", f"await asyncio.shield({task})", f"{task}.result()"}
+    uses = {f"await {task}", f"await shielded({task})", f"{task}.result()"}
     return any(ast.unparse(node) in uses for node in ast.walk(scope) if isinstance(node, ast.Await | ast.Call))
 
 

@@ -55,7 +55,7 @@ def test_report_quotes_log_lines_with_file_and_number(shell: Shell, logs: list[s
     assert shell.run("report", *logs, "--out", str(tmp_path / "a.html")).returncode == 0
     page = read_page((tmp_path / "a.html").read_text(encoding="utf-8"))
     evidence = page.all("ol", class_="evidence")[0].all("li")[0]
-    name, number = evidence.one("summary").text.partition(",")[0].split(":")
+    name, number = evidence.one("cite").text.split(":")
     line = json.loads((tmp_path / name).read_text(encoding="utf-8").splitlines()[int(number) - 1])
     assert evidence.one("code").text.startswith(line["msg"])
     assert "3 files" in section(page, "About the logs").text
