@@ -13,6 +13,8 @@ from helios_desktop.core.model.report import MemberReport
 
 SAME_PERIOD_NS: Final = 500_000_000
 """Statuses that arrive this close together describe the same moment."""
+_UPTIME_DUE_NS: Final = 20_000_000_000
+"""A gateway sends the uptime every 10 s, and a new connection begins that period again."""
 
 
 def collect_nodes(
@@ -28,9 +30,7 @@ def collect_nodes(
         if observer is not None:
             report = observer.report
             status = None if report.status is None else report.status.value
-            uptime = report.uptime
-            if uptime and report.status and uptime.observation.epoch < report.status.observation.epoch:
-                uptime = None  # the process can have restarted between two connections
+            uptime = None if _may_have_restarted(report) else report.uptime
             found = replace(
                 found,
                 term=report.present_term,
@@ -51,6 +51,14 @@ def collect_nodes(
             found = replace(found, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
         nodes[node] = known if known is not None and known == found else found
     return state.nodes if nodes == state.nodes else nodes
+
+
+def _may_have_restarted(report: MemberReport) -> bool:
+    """Return whether the last uptime is overdue, and from an earlier connection than the last status."""
+    uptime, status = report.uptime, report.status
+    if uptime is None or status is None:
+        return False
+    return uptime.observation.epoch < status.observation.epoch and status.at_ns - uptime.at_ns > _UPTIME_DUE_NS
 
 
 def _lag(node: str, evidence: Evidence, of_leader: MemberReport) -> tuple[int | None, int | None]:

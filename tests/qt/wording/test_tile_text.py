@@ -1,5 +1,6 @@
 """The values of a tile: only what the source reports, and no age that is a guess."""
 
+import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import UNKNOWN, TimeStyle
@@ -39,12 +40,13 @@ def test_snapshot_has_an_age_only_if_it_is_known_when_it_was_taken(story: Story)
     assert values_of(story)["Last snapshot"].text == "14\xa0s ago"
 
 
-def test_uptime_from_before_the_connection_broke_is_not_shown(live: Story) -> None:
+@pytest.mark.parametrize(("gap_s", "shown"), [(1, "3\xa0h"), (30, UNKNOWN)])
+def test_uptime_from_before_a_long_gap_in_the_connection_is_not_shown(live: Story, gap_s: int, shown: str) -> None:
     live.frame("node1", "uptime", {"current_uptime": "3h30m5s"})
     run(live, 1)
     status = live.monitor.state.observers["node1"].report.status
     assert status is not None
-    live.now_s += 1
+    live.now_s += gap_s
     live.see(replace(status.observation, epoch=2, received_ns=live.now_ns, text=status.observation.text + " "))
     live.tick()
-    assert values_of(live)["Uptime"].text == UNKNOWN
+    assert values_of(live)["Uptime"].text == shown
