@@ -56,6 +56,11 @@ class MemberGraph(NamedTuple):
     unit: str
     series: Mapping[str, Series]
     high: float = math.inf
+    is_estimate: bool = False
+
+    def text(self, value: float | None) -> str:
+        """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
+        return "≈" * (self.is_estimate and value is not None) + _TEXTS[self.unit](value)
 
 
 class TimeAxis(NamedTuple):
@@ -101,7 +106,7 @@ def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
     kinds |= {"lag": ("Entries behind", ""), "round_trip": ("Round trip from the leader", "ms")}
     kinds |= {key: (graph.title, graph.unit) for key, graph in GRAPHS.items() if key not in kinds}
     return [
-        MemberGraph(title, unit, found[key], GRAPHS[key].high if key in GRAPHS else math.inf)
+        MemberGraph(title, unit, found[key], *((GRAPHS[key].high, GRAPHS[key].is_estimate) if key in GRAPHS else ()))
         for key, (title, unit) in kinds.items()
         if key in found
     ]
@@ -147,10 +152,10 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
     notes = ["log scale"] * is_log + [f"{len(shown)} of {len(members)} members"] * (len(shown) < len(members))
 
     def plot(label: Part, one: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool) -> list[Content]:
-        now, text = one.now if is_live else None, _TEXTS[of.unit]
+        now = one.now if is_live else None
         *above, last = _braille(shares, one.values > of.high, colour, rows_each)
         values = (
-            right((text(value), WARNING if (value or 0) > of.high else style), _VALUE_WIDTH)
+            right((of.text(value), WARNING if (value or 0) > of.high else style), _VALUE_WIDTH)
             for value, style in ((now, ""), (one.peak, FAINT))
         )
         return [*(line(" " * label_width, row) for row in above), line(left(label, label_width), last, *values)]

@@ -1,6 +1,7 @@
 """The lists of incidents and events, and *Why?*."""
 
 import re
+import textwrap
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -100,9 +101,13 @@ def _section(heading: str, items: Iterable[list[Content]]) -> list[Content]:
 def _command_rows(command: str, width: int) -> list[Content]:
     """Break a command between its arguments, so that a shell accepts the lines if they are copied."""
     texts: list[str] = []
-    for word in _SHELL_WORD.findall(command):
+    words = _SHELL_WORD.findall(command)
+    end = words.index("#") if "#" in words else len(words)
+    for word in words[:end]:
         if texts and len(f"    {texts[-1]} {word} \\") <= width:
             texts[-1] += f" {word}"
         else:
             texts = [*texts[:-1], *(f"{last} \\" for last in texts[-1:]), word]
-    return [row for text in texts for row in wrapped(line(text), width, "    ")]
+    # A backslash does not continue a comment.
+    comment = [f"# {text}" for text in textwrap.wrap(" ".join(words[end + 1 :]), max(1, width - 6))]
+    return [row for text in (*comment, *texts) for row in wrapped(line(text), width, "    ")]

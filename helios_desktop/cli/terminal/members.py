@@ -50,7 +50,8 @@ def _count(value: int | None) -> Part:
 def _fsync(one: _Figures) -> Part:
     graph = GRAPHS["wal_fsync"]
     value_ms = graph.value(one.report) if one.report.measurements else None
-    return latency_text(value_ms), f"{STRONG} {WARNING}" if (value_ms or 0) > graph.high else ""
+    text = "≈" * (value_ms is not None) + latency_text(value_ms)
+    return text, f"{STRONG} {WARNING}" if (value_ms or 0) > graph.high else ""
 
 
 def _latency(one: _Figures) -> Part:

@@ -12,9 +12,10 @@ from helios_desktop.cli.terminal.graphs import FIXED_ROWS, MemberGraph, graph_ro
 from helios_desktop.cli.terminal.incidents import event_row, incident_row, why_rows
 from helios_desktop.cli.terminal.members import member_rows
 from helios_desktop.cli.terminal.moment import Moment
+from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.config.cluster_config import DemoAccess
-from helios_desktop.core.model.formatting import age_text, date_text, time_text
+from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
@@ -150,8 +151,8 @@ def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> 
     health = moment.health if moment.first_ns is None else _whole_recording(moment)
     symbol, colour, quiet, band = _BANDS[health.level]
     symbol = symbol if moment.first_ns is None else "●"
-    is_trouble = health.level in (Health.DEGRADED, Health.CRITICAL) and health.since_ns is not None
-    age = f"  {age_text(moment.now_ns - (health.since_ns or 0))}" if is_trouble else ""
+    since_ns = headline_since_ns(moment.state, health) if health.level in (Health.DEGRADED, Health.CRITICAL) else None
+    age = "" if since_ns is None or moment.now_ns - since_ns < NS else f"  {length_text(since_ns, moment.now_ns)}"
     title = line((f"{symbol} {moment.names.shorten(health.headline)}", f"{STRONG} {colour}"), (age, quiet))
     inner = width - 4
     label = line((f" {moment.environment} ", "bold reverse"), " ") if moment.environment else line()

@@ -30,10 +30,14 @@ TimeText = Callable[[int], str]
 
 
 class _Logins(NamedTuple):
-    """The arguments of ssh for the machine of a member, and for one that should reach it; none to run it here."""
+    """The arguments of ssh for the machine of a member, and for one that should reach it; none to run it here.
+
+    members: by login, the member whose machine it reaches
+    """
 
     own: tuple[str, ...]
     peer: tuple[str, ...]
+    members: Mapping[tuple[str, ...], str]
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: int | None = None) -> list[Step]:
@@ -72,12 +76,17 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     )
     arguments |= _settings(state, incident.cause, node)
     arguments["period"] = _period(incident.since_ns, over_ns)
-    logins = _Logins(_own_login(state, node, capabilities), _peer_login(state, nodes, capabilities))
+    own = _own_login(state, node, capabilities)
+    members = {_proved_login(state, one): one for one in state.members} | {own: node}
+    logins = _Logins(own, _peer_login(state, nodes, capabilities), members)
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
     words["pl"] = "s" * (len(nodes) > 1)
     found = _templates(rule, incident, state.health.votes, is_over=over_ns is not None)
     if over_ns is None and incident.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
+    if rule.is_about_network and len(nodes) > 2:
+        example = "The commands use {node} only as an example: check each of {nodes}."
+        found[0] = found[0]._replace(why=f"{found[0].why} {example}".lstrip())
     return [
         Step(
             step.what.format_map(words),
@@ -199,10 +208,21 @@ def _command(template: str, arguments: Mapping[str, str], logins: _Logins, capab
         return command
     may_ask = is_tool or command.startswith("sudo ")  # for a password
     host = shlex.join(["-t", *login] if may_ask else login)
-    if _PLAIN_WORDS.fullmatch(command):
-        return f"ssh {host} {command}"
-    # Double quotes are easier to read, but the shell expands these characters within them.
-    return f"ssh {host} " + (f'"{command}"' if set(command).isdisjoint('"$`\\!') else shlex.quote(command))
+    if not _PLAIN_WORDS.fullmatch(command):
+        # Double quotes are easier to read, but the shell expands these characters within them.
+        command = f'"{command}"' if set(command).isdisjoint('"$`\\!') else shlex.quote(command)
+    return f"ssh {host} {command}{_destination_comment(login, logins.members.get(login, ''))}"
+
+
+def _destination_comment(login: Sequence[str], member: str) -> str:
+    """Return a comment that names the machine, if the login only borrows the settings of the host that it names.
+
+    It has only plain words, because an interactive zsh has no comments, and passes them on to the remote shell.
+    """
+    address = next((word.partition("=")[2] for word in login if word.startswith("-oHostName=")), "")
+    name = member if _PLAIN_HOST.fullmatch(member) else address
+    is_plain = address and all(map(_PLAIN_HOST.fullmatch, (name, login[-1])))
+    return f" # runs on {name}, with the SSH settings of {login[-1]}" if is_plain else ""
 
 
 def _successor_ids(state: ClusterState, nodes: Sequence[str]) -> Iterator[str]:

@@ -64,6 +64,23 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
 
 
+def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | None:
+    """Return the open incident of the most important problem, or of its cause."""
+    lasting = [one for one in state.open_incidents if one.back_ns is None]
+    for finding in health.findings:
+        if finding.level is not Health.HEALTHY and (same := [one for one in lasting if one.cause == finding.cause]):
+            return max(same, key=lambda one: len({*one.nodes} & {*finding.nodes}))
+    is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
+    return max(lasting, key=lambda one: (one.severity, one.since_ns), default=None) if is_wrong else None
+
+
+def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
+    """Return when the incident began that the headline names, so that it has one duration; or else the level."""
+    incident = headline_incident(state, health)
+    named = (one.cause for one in health.findings if one.headline == health.headline)
+    return incident.since_ns if incident is not None and incident.cause in named else health.since_ns
+
+
 def find_blind_spot(evidence: Evidence) -> str:
     """Return `ClusterHealth.blind_spot`: the members without metrics, and those without any connection."""
     text, now_ns = evidence.capabilities.without_metrics, evidence.now_ns

@@ -52,22 +52,21 @@ class TimelineMark(NamedTuple):
 
 
 class EvidenceLine(NamedTuple):
-    """What was observed. `source` names its raw `message`; they are "" and None if it follows from missing messages."""
+    """What was observed. `source` names its raw `message`; they are "" and None if it follows from missing messages.
+
+    quote: the beginning of the log line that shows it; "" for any other message
+    """
 
     what: str
     more: str = ""
     source: str = ""
     message: Observation | None = None
-
-    @property
-    def quote(self) -> str:
-        """The beginning of the log line that shows it; "" for any other message."""
-        return "" if self.message is None else log_line_text(self.message)
+    quote: str = ""
 
     @property
     def citation(self) -> str:
         """That line after its file and number; "" for any other message."""
-        return f"{self.source}: {quote}" if (quote := self.quote) else ""
+        return f"{self.source}: {self.quote}" if self.quote else ""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -75,7 +74,7 @@ class IncidentStory:
     """What to show about an incident, in the past tense unless it lasts. A part without content is left out.
 
     title:    what happened, without a full stop: `node1 had a slow disk`
-    duration: follows the title: `for 1 min 40 s`; "" if it has none
+    duration: follows the title: `for 1 min 40 s`, or `(6 s so far)` while it lasts; "" if it has none
     period:   when, and whether it is over: `25 Dec, 03:12:10 to 03:13:50 UTC. Resolved.`
     label:    a few words for the lanes of `incident.nodes`: `slow disk`
     span_ns:  its beginning, and its end or the last time at which it is known to have lasted
@@ -151,7 +150,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     return IncidentStory(
         incident=incident,
         title=_capitalized(title, incident),
-        duration=_duration(incident, until_ns, is_end_known=is_lasting or bool(over_ns)) if has_duration else "",
+        duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
         period="Since " * (is_lasting and has_end)
         + _period(incident, over_ns if has_end else None, zone)
         + _status(incident, is_open=incident is lasting),
@@ -183,18 +182,21 @@ def _words(incident: Incident) -> dict[str, str]:
 # --- Header -----------------------------------------------------------------------------------------------------------
 
 
-def _duration(incident: Incident, until_ns: int, *, is_end_known: bool) -> str:
+def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
     if until_ns - incident.since_ns < NS:
         return ""
     length = length_text(incident.since_ns, until_ns)
+    if is_lasting:  # "for" cannot follow a title in the present tense
+        return f"({'on and off, ' * (incident.times > 1)}{'at least ' * (not incident.is_begin_seen)}{length} so far)"
     if _is_hindsight(incident):
         return f"for up to {length}"
-    span = f"for {length}" if is_end_known and incident.is_begin_seen else f"for at least {length}"
-    if _has_other_symptoms(incident) and (incident.over_ns or not is_end_known):
+    is_exact = bool(incident.over_ns) and incident.is_begin_seen
+    span = f"for {length}" if is_exact else f"for at least {length}"
+    if _has_other_symptoms(incident):
         return f"with symptoms {span}"  # the cause can have ended much earlier
-    if not (is_end_known and incident.is_begin_seen):
+    if not is_exact:
         return span
-    if incident.is_planned and "{duration}" not in incident.phrases[1] and incident.over_ns:
+    if incident.is_planned and "{duration}" not in incident.phrases[1]:
         return f"within {length}"
     return span if incident.times == 1 else f"on and off {span}"
 
@@ -413,7 +415,8 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
         what, stop, more = in_past_tense(first.text, (*incident.nodes, *state.members)).partition(". ")
         if names := sorted({one.node for one in others} - {first.node, ""}):
             more = f"{more} The same applies to {members_text(names)}.".lstrip()
-        line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message)
+        quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
+        line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message, quote)
         if not (line.quote and any(one.source == line.source for one in lines)):
             lines.append(line)
     return tuple(lines[:MAX_EVIDENCE])

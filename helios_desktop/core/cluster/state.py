@@ -354,6 +354,11 @@ class ClusterState(Struct, frozen=True, gc=False):
         return next((observer.server for observer in self.observers.values()), "server")
 
     @property
+    def names_by_id(self) -> dict[str, str]:
+        """The names of the members, by the ids that their logs have for them."""
+        return {one.member_id: node for node, one in self.members.items() if one.member_id != node}
+
+    @property
     def has_hindsight(self) -> bool:
         """Whether it is known from logs: see `Capabilities`."""
         return any(observer.capabilities.has_hindsight for observer in self.observers.values())

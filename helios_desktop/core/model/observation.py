@@ -4,6 +4,7 @@ They are the only input of the fold. A live session produces them and a recordin
 them has to know the difference. They contain the raw text, which is decoded whenever it is needed.
 """
 
+import re
 from collections.abc import Mapping
 from enum import StrEnum
 from types import MappingProxyType
@@ -26,6 +27,7 @@ Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
 """The `observer` of ticks, which come from the monitor itself."""
 _NOT_QUOTED: Final = frozenset({"level", "ts", "msg", "local-member-id"})
+_MEMBER_ID: Final = re.compile(r"\b[0-9a-f]{8,16}\b")
 _MAX_QUOTE: Final = 160
 
 
@@ -222,8 +224,11 @@ def clock_change(observation: Observation) -> ClockChange | None:
     return _decode_clock_change(observation.text) if observation.text else None
 
 
-def log_line_text(observation: Observation) -> str:
-    """Return the message of a log line and its first fields, on one line; "" for any other observation."""
+def log_line_text(observation: Observation, names: Mapping[str, str]) -> str:
+    """Return the message of a log line and its first fields, on one line; "" for any other observation.
+
+    names: of the members, by id. Each follows its id in brackets
+    """
     if observation.kind is not Kind.LOG:
         return ""
     try:
@@ -232,4 +237,5 @@ def log_line_text(observation: Observation) -> str:
         return ""
     fields = (f"{key}={value}" for key, value in line.items() if key not in _NOT_QUOTED and not isinstance(value, dict))
     text = " ".join(" ".join([str(line.get("msg", "")), *fields]).split())
-    return text if len(text) <= _MAX_QUOTE else f"{text[:_MAX_QUOTE]}…"
+    text = text if len(text) <= _MAX_QUOTE else f"{text[:_MAX_QUOTE]}…"
+    return _MEMBER_ID.sub(lambda id_: f"{id_[0]} [{names[id_[0]]}]" if id_[0] in names else id_[0], text)

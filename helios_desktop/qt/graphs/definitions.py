@@ -119,10 +119,9 @@ class GraphDefinition:
         """Whether the lowest value of an incident is its extreme, and not the highest."""
         return self.key == COMMIT_RATE or (self.key in GRAPHS and GRAPHS[self.key].is_low_bad)
 
-    @property
-    def is_estimate(self) -> bool:
-        """Whether its values come from the buckets of a histogram."""
-        return self.key in GRAPHS and GRAPHS[self.key].is_estimate
+    def value_text(self, value: float) -> str:
+        """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
+        return "≈" * (self.key in GRAPHS and GRAPHS[self.key].is_estimate) + self.quantity.text(value)
 
 
 def standard_graphs() -> list[GraphDefinition]:

@@ -169,7 +169,7 @@ class GraphRow:
     @property
     def text(self) -> str:
         """The reading and the value of each line, for screen readers."""
-        reading, text = self.reading, self.definition.quantity.text
+        reading, text = self.reading, self.definition.value_text
         each = [f"{name} {text(value)}" for name, value in self.current.items() if len(self.lines) > 1]
         first = f"{self.definition.title} {reading.value} {reading.extreme}".strip()
         return ", ".join(part for part in (first, reading.detail, self.absence, *each) if part)
@@ -209,7 +209,7 @@ class GraphRow:
         return "No data in this period" if data.studied else self.definition.absence(data.state, data.now_ns)
 
     def _latest(self) -> GraphReading:
-        data, text = self.data, self.definition.quantity.text
+        data, text = self.data, self.definition.value_text
         if self.is_off:
             return GraphReading("Off", is_old=True)
         if self.definition.key == COMMIT_RATE and data.stopped and not data.studied:
@@ -235,14 +235,14 @@ class GraphRow:
             samples = next(one.samples for one in self.lines if one.line.name == name)
             note = self.definition.note(samples, _time_before(samples, at_s))
             detail = f"{name} {note}" if note else self.definition.highest or "highest"
-        return GraphReading(self.definition.quantity.text(value), detail, name, is_high=value > self.definition.high)
+        return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.high)
 
     def _extreme(self) -> GraphReading | None:
         """Return the extreme value of the studied time, and what is usual for its line outside of that time."""
         if self.data.studied is None:
             return None
         since_s, until_s = self.data.studied
-        sign, text = -1 if self.definition.is_low_bad else 1, self.definition.quantity.text
+        sign, text = -1 if self.definition.is_low_bad else 1, self.definition.value_text
         found: list[tuple[float, float, str, float]] = []
         unseen_s = 0.0
         for one in self.lines:
@@ -275,7 +275,7 @@ class GraphRow:
         if sign * value < sign * usual_value:
             detail = "no drop" if sign < 0 else "no rise"  # a peak beside a higher usual value reads like a mistake
         return GraphReading(
-            "≈" * self.definition.is_estimate + text(value),
+            text(value),
             detail,
             name,
             is_high=value > self.definition.high,

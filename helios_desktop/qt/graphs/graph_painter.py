@@ -353,7 +353,7 @@ class GraphPainter:
         lines.sort(key=lambda one: (one.line.name not in graph.current, -one.last[1]))
         del lines[int(self.area.height() // step) + 1 :]
         lines.sort(key=lambda one: -one.last[1])
-        values = {name: graph.definition.quantity.text(value) for name, value in graph.current.items()}
+        values = {name: graph.definition.value_text(value) for name, value in graph.current.items()}
         has_values = len(graph.lines) > 1 and (graph.data.studied is None or graph.reading.point is None)
         for name, value in values.items():
             has_values &= text_width(look.names.of(name), px) + 6 + text_width(value, px) <= room

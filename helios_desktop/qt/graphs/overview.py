@@ -64,7 +64,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         text = amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
         note = "count" if _is_histogram(definition.title, data) else note
     else:
-        text, note = definition.quantity.text(value), "last" if is_rare else note
+        text, note = definition.value_text(value), "last" if is_rare else note
     return GraphOverview(text, note or ("highest" if is_highest else ""), course, is_off)
 
 

@@ -210,7 +210,8 @@ class EventDetails(DetailsPage):
             link, below = self.message(key, observation.text)
             who = node_name_of(observation.observer, view.state)
             at = time_text(observation.received_ns, view.times)
-            found.append(DetailLine(who, evidence_text(observation), log_line_text(observation), at, link, below))
+            quote = log_line_text(observation, view.state.names_by_id)
+            found.append(DetailLine(who, evidence_text(observation), quote, at, link, below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
         found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]

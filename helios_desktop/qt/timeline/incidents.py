@@ -15,7 +15,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event, Gap, LeaderChange, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
-from helios_desktop.core.model.formatting import age_text, count_text, length_text
+from helios_desktop.core.model.formatting import count_text, length_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES, incident_rows
 from helios_desktop.core.model.sentences import as_sentence, names_text
@@ -323,8 +323,9 @@ def line_count_text(entry: Entry) -> str:
 def entry_duration_text(entry: Entry, now_ns: int) -> str:
     """Return how long it lasted, or lasts until now; "" for something without a duration."""
     until_ns = now_ns if entry.until_ns is None or (entry.is_lasting and entry.until_ns > now_ns) else entry.until_ns
+    if entry.is_lasting and entry.incident is not None and entry.incident.back_ns is not None:
+        until_ns = min(until_ns, entry.incident.back_ns)  # or it would count on, and jump back when it is resolved
     if until_ns <= entry.since_ns or not entry.has_duration:
         return ""
-    is_counting = entry.is_lasting and until_ns - entry.since_ns >= NS
-    text = age_text(until_ns - entry.since_ns) if is_counting else length_text(entry.since_ns, until_ns)
+    text = length_text(entry.since_ns, until_ns)
     return f"> {text}" if entry.is_at_least else text

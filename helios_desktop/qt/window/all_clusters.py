@@ -11,7 +11,13 @@ from helios_desktop.core.cluster.health import Health, Writes
 from helios_desktop.core.cluster.series import SeriesKey
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import age_text, clock_style, rate_text, row_time_text, split_unit
+from helios_desktop.core.model.formatting import (
+    clock_style,
+    length_text,
+    rate_text,
+    row_time_text,
+    split_unit,
+)
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
@@ -224,7 +230,7 @@ class IncidentButton(RowButton):
         width, height = enlarge(painter, self, MARGIN)
         middle = height / 2
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
-        until_ns = now_ns if incident.until_ns is None else incident.until_ns
+        until_ns = incident.over_ns or now_ns
         is_over = incident.until_ns is not None
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
         draw_text(painter, QPointF(MARGIN, middle), when, theme.text_secondary)
@@ -232,9 +238,8 @@ class IncidentButton(RowButton):
         colour = theme.text_tertiary if is_over else lasting_colour(symbol, theme)
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
         draw_text(painter, QPointF(168, middle), opened.shown_config.name, theme.text_secondary, width=88)
-        lasted = until_ns - incident.since_ns
         is_timed = has_duration(incident) or not (is_over or incident.is_countdown)
-        duration = "" if lasted < NS or not is_timed else age_text(lasted)
+        duration = "" if until_ns - incident.since_ns < NS or not is_timed else length_text(incident.since_ns, until_ns)
         right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
         draw_text(painter, QPointF(264, middle), self.text(), theme.text, weight=MEDIUM, width=right - 280)
         draw_focus(painter, self, theme)

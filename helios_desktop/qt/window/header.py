@@ -7,11 +7,12 @@ from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QHBoxLayout, QWidget
 
+from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.cluster.subscriptions import off_since_ns
-from helios_desktop.core.model.formatting import age_text, date_text, time_text
+from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
@@ -414,10 +415,10 @@ class _Badge(QWidget):
 
 def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
     """Return the headline, with short names. If the health is unknown, the sentence names the connection problem."""
-    lasted_ns = 0 if health.since_ns is None else now_ns - health.since_ns
-    if health.level is Health.HEALTHY and lasted_ns >= _MINUTE_NS:
-        lasted_ns -= lasted_ns % _MINUTE_NS  # seconds would be movement without information
-    lasted = "" if lasted_ns < NS else age_text(lasted_ns)
+    since_ns = headline_since_ns(state, health)
+    lasted = "" if since_ns is None or now_ns - since_ns < NS else length_text(since_ns, now_ns)
+    if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:
+        lasted = age_text(minutes * _MINUTE_NS)  # seconds would be movement without information
     duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR else lasted
     sentence = health.detail
     if problem is not None and health.level is Health.UNKNOWN:

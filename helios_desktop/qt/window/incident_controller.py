@@ -8,7 +8,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.headline import headline_incident
 from helios_desktop.core.cluster.incident_story import IncidentStory, incident_story
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import clock_style
@@ -162,7 +162,7 @@ class IncidentController:
     def _update(self) -> None:
         view = self._view
         if self._follows_health:
-            self._incident = self._behind_headline()
+            self._incident = headline_incident(self._view.state, self._view.health)
         elif self._incident is not None and not self._is_past:
             self._incident = self._latest(self._incident)
         story = None
@@ -189,16 +189,6 @@ class IncidentController:
         if self._is_past and self._last_ns and incident.lingers_ns and incident.over_ns is None:
             incident = replace(incident, back_ns=story.span_ns[1])  # so that its lane is as long as its title says
         return IncidentFocus(incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
-
-    def _behind_headline(self) -> Incident | None:
-        """Return the open incident of the most important problem, or of its cause."""
-        health = self._view.health
-        lasting = [one for one in self._view.state.open_incidents if one.back_ns is None]
-        for finding in health.findings:
-            if finding.level is not Health.HEALTHY and (same := [one for one in lasting if one.cause == finding.cause]):
-                return max(same, key=lambda one: len({*one.nodes} & {*finding.nodes}))
-        is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
-        return max(lasting, key=lambda one: (one.severity, one.since_ns), default=None) if is_wrong else None
 
     def _latest(self, incident: Incident) -> Incident:
         """Return the last version of an incident that is in memory."""

@@ -75,7 +75,7 @@ def test_etcdctl_runs_on_the_machine_that_has_the_key_and_no_shell_expands_an_ad
         ),
     )
     state = replace(cluster.state, members={"a": replace(cluster.state.members["a"], address="$(x):1")})
-    *ssh, remote = shlex.split(steps_for("starved", ["a"], state)[-1].command)
+    *ssh, remote = shlex.split(steps_for("starved", ["a"], state)[-1].command, comments=True)
     assert ssh == ["ssh", "-t", "-oHostName=10.0.0.2", "cp1"]
     assert remote.startswith("sudo etcdctl --key=/k --endpoints='$(x):1' ")
 
@@ -102,7 +102,8 @@ def over_ssh(ca_file: str = "", own: str = "abc", *, has_files_here: bool = Fals
 )
 def test_command_for_a_host_logs_in_as_the_monitor_does(node: str, own: str, login: str, has_files_here: bool) -> None:
     state = over_ssh(own=own, has_files_here=has_files_here)
-    assert steps_for("disk_hangs", [node], state)[0].command == f"ssh {login} iostat -x 1 5"
+    comment = " # runs on b, with the SSH settings of cp1" * (node == "b")
+    assert steps_for("disk_hangs", [node], state)[0].command == f"ssh {login} iostat -x 1 5{comment}"
     assert steps_for("caught_up", [node], state)[0].command.startswith("ssh -t") is not has_files_here
 
 
@@ -112,10 +113,15 @@ def test_address_from_a_server_does_not_become_a_setting_of_ssh() -> None:
     assert "HostName" not in steps_for("disk_hangs", ["b"], state)[0].command
 
 
-@pytest.mark.parametrize(("nodes", "login"), [("a", "-oHostName=peer-b"), ("ac", "-oHostName=peer-c")])
-def test_ping_runs_at_the_other_end_of_the_link(nodes: str, login: str) -> None:
+@pytest.mark.parametrize(("nodes", "peer"), [("a", "b"), ("ac", "c")])
+def test_ping_runs_at_the_other_end_of_the_link(nodes: str, peer: str) -> None:
     command = steps_for("broken_link", nodes, over_ssh())[0].command
-    assert command == f"ssh {login} -oProxyJump=gate cp1 ping -c 50 -i 0.2 a"
+    assert command.startswith(f"ssh -oHostName=peer-{peer} -oProxyJump=gate cp1 ping -c 50 -i 0.2 a # runs on {peer},")
+
+
+def test_fault_of_the_whole_network_does_not_single_out_the_member_in_its_commands() -> None:
+    assert "use a only as an example" in steps_for("lost_packets", "abc", over_ssh())[0].why
+    assert "example" not in steps_for("lost_packets", "a", over_ssh())[0].why
 
 
 _POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'"

@@ -10,10 +10,12 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.health import Reachability
 from helios_desktop.core.cluster.incident_story import IncidentStory, incident_story
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
 from tests.tools.lab.catalogue import FAULTS
@@ -289,3 +291,15 @@ def test_member_that_is_killed_after_large_reads_has_one_story_with_both() -> No
     assert [one.what for one in story.marks[:2]] == ["The large reads began", f"{incident.node} stopped responding"]
     assert "memory" in story.graphs
     assert any("paginate" in step.what for step in story.steps)
+
+
+def test_lasting_incident_has_one_duration_that_only_grows() -> None:
+    state, seen = ClusterState(), set()
+    for observation in read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}").product:
+        state, _events = fold(state, observation)
+        for incident in state.open_incidents:
+            if state.health.headline.endswith("has a slow disk") and incident.cause == "slow_disk":
+                seen.add(headline_since_ns(state, state.health))
+                so_far = f"({length_text(incident.since_ns, state.now_ns)} so far)"
+                assert (seen, incident_story(incident, state, UTC).duration) == ({incident.since_ns}, so_far)
+    assert seen

@@ -649,6 +649,7 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     keys = ("wal_fsync", "unknown", "late_heartbeats", "commit_rate")
     panel.show_incident(IncidentFocus(incident, panel.visible_ns(), keys, (incident.since_ns,)))
     assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"], "only two have room"
+    assert panel.graphs[0].definition.value_text(600).startswith("≈"), "also a live value"
     disk, commits = panel.graphs
     assert (disk.reading.extreme, disk.reading.line, disk.reading.is_high) == ("peak", incident.node, True)
     assert disk.reading.value.startswith("≈")

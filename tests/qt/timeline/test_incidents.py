@@ -437,3 +437,9 @@ async def test_lasting_incident_names_the_new_leader_and_the_recording_has_a_row
 def test_the_duration_of_a_past_incident_fits_its_times_in_whole_seconds() -> None:
     entry = Entry(("incident", 1), round(50.6 * NS), round(77.1 * NS), "node2 was stopped.")
     assert entry_duration_text(entry, 100 * NS).split() == ["27", "s"]
+
+
+def test_the_duration_stops_when_an_incident_seems_to_be_over_so_that_it_does_not_jump_back() -> None:
+    incident = Incident(subject="a", cause="stopped", since_ns=50 * NS, back_ns=70 * NS, phrases=("", ""))
+    entry = Entry(("incident", 1), 50 * NS, None, "a was stopped.", incident=incident, is_lasting=True)
+    assert entry_duration_text(entry, 77 * NS).split() == ["20", "s"]

@@ -25,7 +25,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if leader is not None and found and len(found) == len(facts.members) - 1:
         yield Finding(
             nodes=(leader,),
-            text=f"No follower gets the entries of {leader}.",
+            text=f"No follower gets the entries of {leader}. That does not single it out: only a leader sends entries.",
             evidence=facts.evidence.observers[leader].report.measured,
             since_ns=found[0].since_ns,
             is_probable=True,
@@ -85,7 +85,7 @@ RULE = Rule(
     ),
     review=(
         Step(
-            "Check what changed in the network at {at},",
+            "Check what changed in the network between {ends} at {at},",
             "such as a firewall rule, a route or a switch.",
             ON_HOST + "journalctl {period}",
         ),

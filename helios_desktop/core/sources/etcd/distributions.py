@@ -117,12 +117,33 @@ LOG_FILES: Final = tuple(dict.fromkeys(one.log_files for one in DISTRIBUTIONS if
 CLIENT_PORTS: Final = frozenset(one.port for one in DISTRIBUTIONS)
 _PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
 _LAST_LINES: Final = 500
+POD: Final = "pod"
+_LAYOUTS: Final = {
+    **{one.unit: one for one in DISTRIBUTIONS if one.unit},
+    POD: Distribution("", "", "", "", log_files="/var/log/pods/*/etcd/*.log*"),
+}
+_UNITS: Final = {"k3s-server": "k3s", "k0s": "k0scontroller", "microk8s.daemon-etcd": "snap.microk8s.daemon-etcd"}
+"""By the name of the program in the journal, if that is another one."""
+
+
+def layout_of(program: str) -> str:
+    """Return the unit that a program in the journal belongs to, or `POD` for that; "" if it is unknown."""
+    layout = _UNITS.get(program, program)
+    return layout if layout in _LAYOUTS else ""
+
+
+def programs_of_layout(layout: str) -> dict[str, str]:
+    """Return `Capabilities.programs` for a result of `layout_of`. Without one, no command names a unit or a log."""
+    return _programs(_LAYOUTS.get(layout, Distribution("", "", "", "")), needs_sudo=False)
 
 
 def programs_of(ca_file: str = "", *, needs_sudo: bool = False) -> dict[str, str]:
     """Return `Capabilities.programs` for the distribution that has this CA file, or else for etcd under systemd."""
-    found = next((one for one in DISTRIBUTIONS if one.ca_file == ca_file), _PACKAGE)
-    programs = {"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": found.unit or "etcd", "process": found.process}
+    return _programs(next((one for one in DISTRIBUTIONS if one.ca_file == ca_file), _PACKAGE), needs_sudo=needs_sudo)
+
+
+def _programs(found: Distribution, *, needs_sudo: bool) -> dict[str, str]:
+    programs = {"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": found.unit or "UNIT", "process": found.process}
     if found.unit:
         sudo = "sudo " * needs_sudo
         journal = f"{sudo}journalctl -u {found.unit}"

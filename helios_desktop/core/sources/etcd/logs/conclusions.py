@@ -23,7 +23,7 @@ from helios_desktop.core.model.report import (
     with_status,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.distributions import programs_of
+from helios_desktop.core.sources.etcd.distributions import programs_of_layout
 from helios_desktop.core.sources.reader import Reader, Reading
 
 NAME: Final = "etcd logs"
@@ -35,7 +35,7 @@ CAPABILITIES: Final = Capabilities(
     status_period_ns=10 * 365 * 86_400 * NS,  # a status is valid until the next one
     has_topics=False,
     reports_latency=False,
-    programs=programs_of(),
+    programs=programs_of_layout(""),
 )
 _MAX_CONDITIONS: Final = 256
 _LAST_NS: Final = 9 * 10**18
@@ -55,6 +55,7 @@ class Conclusion(Struct, frozen=True, gc=False, omit_defaults=True):
 
     log_ends:     nothing is known about the member until its next state
     begins, ends: a condition; `number` is the same in both
+    layout:       that of `LogFile`, in the first one
     """
 
     cluster_id: str = ""
@@ -64,6 +65,7 @@ class Conclusion(Struct, frozen=True, gc=False, omit_defaults=True):
     begins: ProvedCondition | None = None
     ends: bool = False
     number: int = 0
+    layout: str = ""
 
 
 class _ConcludedLine(Struct, gc=False):
@@ -109,7 +111,8 @@ def _read(
         conditions |= {} if said.begins is None else {said.number: said.begins}
         memory = replace(memory, numbers=tuple(conditions))
         report = replace(report, conditions=tuple(conditions.values()))
-    return Reading(memory, report)
+    capabilities = replace(CAPABILITIES, programs=programs_of_layout(said.layout)) if said.layout else None
+    return Reading(memory, report, capabilities)
 
 
 def _is_plausible(condition: ProvedCondition) -> bool:

@@ -39,7 +39,9 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
     )
     folder = _common_folder(paths)
     remarks = tuple(remark.replace(folder, "") for remark in remarks)
-    return FileContents(f"Logs of {names}", observations_of(_without_folder(history, folder)), remarks)
+    layouts = {file.layout for file in files} - {""}
+    observations = observations_of(_without_folder(history, folder), layouts.pop() if len(layouts) == 1 else "")
+    return FileContents(f"Logs of {names}", observations, remarks)
 
 
 def contents_since(files: Sequence[LogFile], known: Mapping[str, str], since_ns: int) -> FileContents:

@@ -67,6 +67,7 @@ class Unwrapper:
     def __init__(self) -> None:
         self.split: dict[str, str] = {}
         """The beginnings of lines whose end is still to come, by host."""
+        self.is_from_pod = False
 
     def unwrap(self, line: str) -> Unwrapped | None:
         """Return what a line contains, or None if it is continued in a later one."""
@@ -75,6 +76,8 @@ class Unwrapper:
         found = _ENVELOPE.match(line)
         assert found is not None  # noqa: S101 - every part of the pattern is optional
         pod, prefix, stamp, flag, host, program = found.groups("")
+        if flag or pod:
+            self.is_from_pod = True
         host, text = host or pod or prefix, line[found.end() :]
         if flag == "P" or (flag and self.split):
             return self._joined(host, stamp, text, is_whole=flag == "F")

@@ -52,6 +52,7 @@ class LogFile(Struct, frozen=True, gc=False):
     total:      how many lines of etcd it has; unreadable: how many seem to be etcd's, but are damaged
     remark:     sentences for the user about this file ("It is …"): why it was skipped, or what is uncertain in it
     member_id:  of the member that runs on its machine now, if that was asked
+    layout:     the systemd unit that wrote it, or `POD`; "" if neither its envelope nor its path shows that
     """
 
     name: str
@@ -62,3 +63,4 @@ class LogFile(Struct, frozen=True, gc=False):
     unreadable: int
     remark: str = ""
     member_id: str = ""
+    layout: str = ""

@@ -54,8 +54,8 @@ class _Change(NamedTuple):
     conclusion: Conclusion
 
 
-def observations_of(history: LogHistory) -> Iterator[Observation]:
-    """Yield the observations in the order of time; none if no member has a log."""
+def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observation]:
+    """Yield the observations in the order of time; none if no member has a log. For `layout`, see `LogFile`."""
     logged = [member for member in history.members if member.covered]
     if not logged:
         return
@@ -65,7 +65,7 @@ def observations_of(history: LogHistory) -> Iterator[Observation]:
     changes.sort(key=lambda change: (change.at_ns, change.order))
     first_ns = min([first_ns, *(change.at_ns for change in changes[:1])])
     first = next((step for step in history.steps if step.members), None)
-    opening = Conclusion(history.cluster_id, _listed(history, first))
+    opening = Conclusion(history.cluster_id, _listed(history, first), layout=layout)
     for member in logged:
         yield connection_observation(member.name, 1, first_ns, ConnectionChange(Phase.LIVE, source=NAME))
         yield _observation(member.name, first_ns, None, opening)

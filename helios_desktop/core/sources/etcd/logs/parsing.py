@@ -12,6 +12,7 @@ from typing import Any, Final
 import msgspec
 from msgspec.structs import replace
 
+from helios_desktop.core.sources.etcd.distributions import POD, layout_of
 from helios_desktop.core.sources.etcd.logs.envelopes import (
     JSON_START,
     MAX_LINE,
@@ -145,7 +146,7 @@ class _Parser:
         for writer in self._writers.values():
             self._add_undated(writer)
         self._end_floods()
-        writers = [(host, writer) for (host, _), writer in self._writers.items() if writer.is_etcd]
+        writers = [(key, writer) for key, writer in self._writers.items() if writer.is_etcd]
         if not writers:
             remarks = {remark for writer in self._writers.values() for remark in writer.remarks}
             if any(writer.unreadable and not writer.total for writer in self._writers.values()):
@@ -154,7 +155,7 @@ class _Parser:
         unreadable = len(self._unwrapper.split)
         if self._plain.total <= 1 and writers[-1][1] is not self._plain:
             # These lines have lost their envelope, as the first one does if a file is cut.
-            writers = [(host, writer) for host, writer in writers if writer is not self._plain]
+            writers = [(key, writer) for key, writer in writers if writer is not self._plain]
             unreadable += self._plain.total + self._plain.unreadable
         writers[0][1].unreadable += unreadable
         pod = _POD.search(self._name)
@@ -167,8 +168,9 @@ class _Parser:
                 writer.total,
                 writer.unreadable,
                 " ".join(sorted(writer.remarks)),
+                layout=POD if pod or self._unwrapper.is_from_pod else layout_of(program),
             )
-            for host, writer in writers
+            for (host, program), writer in writers
         ]
 
     def _writer(self, host: str, program: str) -> _Writer:
