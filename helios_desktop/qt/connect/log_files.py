@@ -22,7 +22,7 @@ _PURPOSE: Final = (
 _COMMANDS: Final = (
     ("kubeadm and RKE2", "sudo sh -c 'tar cz \\\n  /var/log/pods/kube-system_etcd-*' > cp1.tgz"),
     ("k3s", "sudo journalctl -u k3s > cp1.log"),
-    ("etcd under systemd", "sudo journalctl -u etcd > cp1.log"),
+    ("etcd under systemd", "sudo journalctl -u etcd \\\n  -o short-iso-precise > cp1.log"),
 )
 
 

@@ -28,12 +28,15 @@ SCRIPT: Final = (
     'now=$(date +%s); echo "$now"; since=$((now - $1)); size=$2;'
     ' limit=$(command -v timeout >/dev/null && echo timeout "$5");'
     ' { echo "==> journal <==";'
-    ' { $limit journalctl -qar -o cat --no-pager -S "@$since" $3 | head -c "$size"; echo; } | tac;'
+    ' { $limit journalctl -qar -o short-iso --no-pager -S "@$since" $3 | head -c "$size"; echo; } | tac;'
     ' for file in $(ls -t $4); do [ "$(stat -Lc %Y "$file")" -ge "$since" ] || break; echo; echo "==> $file <==";'
     ' case $file in *.gz) $limit gzip -cd "$file" | tail -c "$size";; *) $limit tail -c "$size" "$file";; esac;'
     ' done; } 2>/dev/null </dev/null | head -c "$6"'
 )
-"""Prints the time of the machine, and the end of each log after its name, the newest file first."""
+"""Prints the time of the machine, and the end of each log after its name, the newest file first.
+
+Each line of the journal needs its time and its program, because etcd 3.4 leaves both to the journal.
+"""
 _PARTS: Final = 3
 """The script prints at most this many times the size: the journal, and the files of two containers."""
 _HEADING: Final = re.compile(rb"^==> (.{1,300}) <==\n", re.MULTILINE)
