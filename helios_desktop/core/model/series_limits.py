@@ -7,7 +7,7 @@ from helios_desktop.core.model.timestamps import NS
 PLANNED_NS: Final = 60 * NS
 """In maintenance, a member is started within this time."""
 RESTART_PAUSE_NS: Final = 120 * NS
-"""The longest time between two restarts of one series."""
+"""The longest time between two restarts of one series. A member that runs for longer is in no crash loop."""
 CHANGE_PAUSE_NS: Final = 20 * NS
 """Changes of the member list that follow each other within this time belong together."""
 CRASH_LOOP_NS: Final = 300 * NS

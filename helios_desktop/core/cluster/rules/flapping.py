@@ -1,4 +1,4 @@
-"""There were three elections within a minute, although no leader has stopped."""
+"""There were three elections within a minute, and no restart explains them."""
 
 from collections.abc import Iterator
 from itertools import pairwise
@@ -15,11 +15,19 @@ from helios_desktop.core.model.series_limits import FLAPPING_ELECTIONS, FLAPPING
 def _find(facts: Facts) -> Iterator[Finding]:
     incident = facts.incident(cause="flapping")
     window_ns = facts.now_ns - FLAPPING_NS
-    elections = find_elections(facts.state, window_ns if incident is None else min(window_ns, incident.since_ns - 1))
-    if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates:
+    since_ns = window_ns if incident is None else min(window_ns, incident.since_ns - 1)
+    # The logs have judged their own elections. What explained them is not known here.
+    elections = find_elections(facts.state, max(since_ns, facts.state.logged_until_ns or 0))
+    # A single voter has no follower that could miss a heartbeat.
+    if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
         return
     before = {span: old for old, span in pairwise(facts.state.leaderships)}
-    times_ns = [one.since_ns for one in elections if one in before and not _has_stopped(facts, before[one], one)]
+    successions = [(before[one], one) for one in elections if one in before]
+    times_ns = [
+        new.since_ns
+        for old, new in successions
+        if not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new))
+    ]
     times_ns = [at_ns for at_ns in times_ns if incident is not None or not _is_partitioned(facts, at_ns)]
     if sum(at_ns > window_ns for at_ns in times_ns) >= FLAPPING_ELECTIONS:
         detail = f"{len(times_ns)} elections"
@@ -43,16 +51,25 @@ def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool
     observer = facts.evidence.observers.get(old.leader)
     if old.leader not in facts.members:
         return True
-    if observer is not None and (observer.report.stopped is not None or is_closed(observer)):
-        return observer.report.reported_ns < new.since_ns + SETTLED_NS
+    is_down = observer is not None and (observer.report.stopped is not None or is_closed(observer))
+    if observer is not None and is_down and observer.report.reported_ns < new.since_ns + SETTLED_NS:
+        return True
     restarts = changes(facts, "restarted", facts.now_ns - old.since_ns, old.leader)
     return any(one.after_ns < new.since_ns + SETTLED_NS for one in restarts)
+
+
+def _lacked_quorum(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+    """Return whether the old leader lost its quorum because followers were restarted."""
+    restarts = changes(facts, "restarted", facts.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
+    restarted = {one.node for one in restarts if one.after_ns < new.since_ns}
+    lost = {node for node, one in facts.members.items() if one.is_lost and (one.since_ns or 0) < new.since_ns}
+    return bool(restarted) and facts.evidence.lacks_quorum_without(len((restarted | lost) & {*facts.evidence.voters}))
 
 
 RULE = Rule(
     name="flapping",
     condition=_find,
-    reads="the elections, and the restarts of the leaders",
+    reads="the elections, and the restarts of the members",
     mixin_alerts=("etcdHighNumberOfLeaderChanges",),
     scope=Scope.CONDITION,
     rank=50,

@@ -1,5 +1,9 @@
 """Leadership that changes again and again."""
 
+import pytest
+
+from helios_desktop.core.cluster.view import end_hindsight
+from helios_desktop.core.model.observation import Cause, Phase
 from tests.core.cluster.polled import PolledCluster
 
 
@@ -13,3 +17,37 @@ def test_elections_are_one_incident_with_their_count() -> None:
     (incident,) = (one for one in cluster.incidents if one.cause == "flapping")
     assert incident.detail == "5 elections"
     assert incident.until_ns is not None
+
+
+@pytest.mark.parametrize(("size", "restarted"), [(1, ""), (1, "a"), (2, "b"), (3, "a"), (3, "bc")])
+def test_elections_that_restarts_explain_are_stable_also_when_the_leader_stops(size: int, restarted: str) -> None:
+    cluster = PolledCluster(size)
+    for term in range(3, 7):
+        cluster.change(restarted, started_s=10 * (term - 2))
+        cluster.change("abc"[:size], term=term)
+        cluster.run(10)
+    cluster.connect("a", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(5)
+    assert "flapping" not in {one.cause for one in cluster.incidents}
+
+
+def test_restarts_of_one_follower_explain_no_election() -> None:
+    cluster = PolledCluster()
+    for term in range(3, 6):
+        cluster.change("c", started_s=10 * (term - 2))
+        cluster.change("abc", term=term)
+        cluster.run(10)
+    assert ("flapping", "") in cluster.found
+
+
+def test_elections_from_the_logs_are_not_judged_again() -> None:
+    cluster = PolledCluster()
+    for term in range(3, 7):
+        cluster.change("a", started_s=10 * (term - 2))
+        cluster.change("abc", term=term)
+        cluster.run(10)
+    cluster.state = end_hindsight(cluster.state)
+    for name in "abc":
+        cluster.connect(name)
+    cluster.run(5)
+    assert ("flapping", "") not in cluster.found

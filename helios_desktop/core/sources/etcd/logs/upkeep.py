@@ -1,7 +1,7 @@
 """Faults that are a series of events, or planned work: elections, restarts and changes of the members. Pure."""
 
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
 
@@ -47,6 +47,8 @@ def election_faults(
                 "leader_change", (), since_ns, new.since_ns, text, lines, False, is_probable, detail=detail
             )
         elif not lost.overlap("" if _has_lost_quorum(one.old) else old_name, since_ns, new.since_ns):
+            if past.config(new.leader, new.since_ns).voters == {one.old.leader}:
+                continue  # a single voter is elected only when it starts
             evidence += [stay.left for stay in one.old.last_stays if stay.left][:2]
             detail = detail if old_name != new_name else f"the members elected {new_name} again"
             text = f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped."
@@ -55,7 +57,7 @@ def election_faults(
             lines = tuple(entry.line for entry in evidence)
             elections.append(LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail))
     yield from elections
-    for series in _bursts(elections, FLAPPING_ELECTIONS, FLAPPING_NS):
+    for series in _bursts(elections, FLAPPING_ELECTIONS, FLAPPING_NS, lambda fault: fault.since_ns):
         detail = f"{len(series)} elections"
         text = f"There were {detail}, although no leader had stopped."
         lines = tuple(fault.lines[0] for fault in series[:3])
@@ -73,8 +75,8 @@ def _has_lost_quorum(reign: Reign) -> bool:
 def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     """Yield the crash loops and the rolling restarts."""
     for member, own in stops.by_member.items():
-        faults = [stop.fault(past) for stop in own if not _is_of_whole_cluster(past, stops, stop)]
-        for series in _bursts(faults, CRASH_LOOP_RESTARTS, CRASH_LOOP_NS):
+        crashes = (stop for stop in own if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop)))
+        for series in _loops(past, crashes):
             count = sum(fault.until_ns is not None for fault in series)
             if count >= CRASH_LOOP_RESTARTS:
                 yield replace(
@@ -94,6 +96,13 @@ def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
             text = "The members were shut down and started again one at a time, which looks like maintenance."
             lines = tuple(stop.evidence[0].line for stop in row[:5])
             yield LoggedFault("rolling_restart", tuple(sorted(counts)), row[0].since_ns, row[-1].until_ns, text, lines)
+
+
+def _loops(past: ClusterPast, crashes: Iterable[Downtime]) -> Iterator[Sequence[LoggedFault]]:
+    """Yield the series of crashes whose restarts are close together, without a long run in between."""
+    for row in in_series(crashes, lambda one, following: following.since_ns - one.until_ns <= RESTART_PAUSE_NS):
+        faults = [stop.fault(past) for stop in row]
+        yield from _bursts(faults, CRASH_LOOP_RESTARTS, CRASH_LOOP_NS, lambda fault: fault.until_ns or fault.since_ns)
 
 
 def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> bool:
@@ -172,12 +181,14 @@ def _joined_ns(run: Run) -> int | None:
     return next((at_ns for at_ns, _entry, _term, leader in run.states if leader), None)
 
 
-def _bursts(faults: Sequence[LoggedFault], count: int, window_ns: int) -> Iterator[Sequence[LoggedFault]]:
-    """Yield the longest series in which each fault is one of `count` that begin within the window."""
+def _bursts(
+    faults: Sequence[LoggedFault], count: int, window_ns: int, time_of: Callable[[LoggedFault], int]
+) -> Iterator[Sequence[LoggedFault]]:
+    """Yield the longest series in which each fault is one of `count` within the window."""
     starts = [
         index
         for index in range(len(faults) - count + 1)
-        if faults[index + count - 1].since_ns - faults[index].since_ns <= window_ns
+        if time_of(faults[index + count - 1]) - time_of(faults[index]) <= window_ns
     ]
     for series in in_series(starts, lambda one, other: other - one < count):
         yield faults[series[0] : series[-1] + count]

@@ -1,0 +1,16 @@
+"""A member that is restarted again and again."""
+
+import pytest
+
+from helios_desktop.core.model.timestamps import NS
+from tests.core.cluster.polled import PolledCluster
+
+
+@pytest.mark.parametrize(("ran_s", "is_loop"), [(20, True), (200, False)])
+def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int, is_loop: bool) -> None:
+    cluster = PolledCluster()
+    began_ns = cluster.now_ns - 10 * NS
+    for seconds in (10, ran_s, 10):
+        cluster.change("c", started_s=(cluster.now_ns - began_ns) // NS)
+        cluster.run(seconds)
+    assert [one.is_probable for one in cluster.incidents if one.cause == "crash_loop"] == [True] * is_loop

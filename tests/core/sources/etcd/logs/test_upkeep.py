@@ -1,0 +1,42 @@
+"""Which restarts in the log of a single member are a crash loop."""
+
+import pytest
+
+from helios_desktop.core.sources.etcd.logs.hindsight import read_history
+from tests.core.sources.etcd.logs.written import parsed, written
+
+_ID = "61bafb7819993ab"
+
+
+def _causes(*runs: tuple[int, bool, int]) -> list[str]:
+    """Return the faults after runs that each have a length, a clean end or none, and a time until the next start."""
+    lines, at_s = [], 0
+    for term, (ran_s, is_clean, down_s) in enumerate((*runs, (10, False, 0)), 2):
+        lines += [
+            written("starting an etcd server", at_s, fields={"name": "m"}),
+            written("restarting local member", at_s + 0.1, fields={"cluster-id": "7", "local-member-id": _ID}),
+            written(f"{_ID} switched to configuration voters=({int(_ID, 16)})", at_s + 0.2),
+            written(f"{_ID} became leader at term {term}", at_s + 1),
+            written(f"raft.node: {_ID} elected leader {_ID} at term {term}", at_s + 1),
+            written("received signal; shutting down" if is_clean else "saved snapshot", at_s + ran_s),
+        ]
+        at_s += ran_s + down_s
+    (history,) = read_history([parsed(*lines)])
+    return [fault.cause for fault in history.faults]
+
+
+def test_three_kills_in_a_row_are_a_crash_loop() -> None:
+    assert _causes(*[(10, False, 2)] * 3).count("crash_loop") == 1
+
+
+@pytest.mark.parametrize(
+    "runs",
+    [
+        pytest.param([(10, True, 2)] * 5, id="clean stops"),
+        pytest.param([(10, True, 8), (40, False, 5), (40, True, 300)], id="one kill among them"),
+        pytest.param([(10, False, 2), (10, False, 2), (200, False, 2)], id="it kept running"),
+        pytest.param([(10, False, 2), (10, False, 2), (10, False, 600)], id="it stayed down"),
+    ],
+)
+def test_other_restarts_are_only_stops(runs: list[tuple[int, bool, int]]) -> None:
+    assert _causes(*runs) == ["stopped"] * len(runs)
