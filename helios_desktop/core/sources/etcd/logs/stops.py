@@ -150,7 +150,8 @@ class Stops:
             endings = {"received": ProcessEnd.SIGNALLED, "data-dir": ProcessEnd.REMOVED}
             ending = endings.get(run.end.line.msg.partition(" ")[0], ProcessEnd.SHUT_DOWN)
             ending = ProcessEnd.CRASHED if run.end.says is Says.CRASH else ending
-            return Downtime(member, ending, (at_ns - slack_ns, run.last.at_ns + DELAY_NS), at_ns, NEVER, [run.end], run)
+            latest_ns = min(run.last.at_ns + DELAY_NS, NEVER if restart is None else max(at_ns, restart.first.at_ns))
+            return Downtime(member, ending, (at_ns - slack_ns, latest_ns), at_ns, NEVER, [run.end], run)
         if restart is None:
             return None
         last_ns, start = run.last_ns, restart.first

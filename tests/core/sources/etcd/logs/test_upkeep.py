@@ -3,14 +3,15 @@
 import pytest
 
 from helios_desktop.core.sources.etcd.logs.hindsight import read_history
+from helios_desktop.core.sources.etcd.logs.history import LogHistory
 from tests.core.sources.etcd.logs.written import parsed, written
 
 _ID = "61bafb7819993ab"
 
 
-def _causes(*runs: tuple[int, bool, int]) -> list[str]:
-    """Return the faults after runs that each have a length, a clean end or none, and a time until the next start."""
-    lines, at_s = [], 0
+def _history(*runs: tuple[int, bool, float]) -> LogHistory:
+    """Return the history of runs that each have a length, a clean end or none, and a time until the next start."""
+    lines, at_s = [], 0.0
     for term, (ran_s, is_clean, down_s) in enumerate((*runs, (10, False, 0)), 2):
         lines += [
             written("starting an etcd server", at_s, fields={"name": "m"}),
@@ -18,11 +19,22 @@ def _causes(*runs: tuple[int, bool, int]) -> list[str]:
             written(f"{_ID} switched to configuration voters=({int(_ID, 16)})", at_s + 0.2),
             written(f"{_ID} became leader at term {term}", at_s + 1),
             written(f"raft.node: {_ID} elected leader {_ID} at term {term}", at_s + 1),
+            written("published local member to cluster through raft", at_s + 1.1),
             written("received signal; shutting down" if is_clean else "saved snapshot", at_s + ran_s),
         ]
         at_s += ran_s + down_s
     (history,) = read_history([parsed(*lines)])
-    return [fault.cause for fault in history.faults]
+    return history
+
+
+def _causes(*runs: tuple[int, bool, float]) -> list[str]:
+    return [fault.cause for fault in _history(*runs).faults]
+
+
+def test_outage_of_a_quick_restart_begins_within_its_stop() -> None:
+    history = _history((10, True, 0.03))
+    (stop,), (outage,) = history.faults, history.outages
+    assert outage.began_ns[1] <= (stop.until_ns or 0)
 
 
 def test_three_kills_in_a_row_are_a_crash_loop() -> None:
