@@ -46,18 +46,25 @@ class OpenFile:
         self.path = path
         self._reader: JournalReader | None = None
         self._inode: tuple[int, int] | None = None
+        self._is_closed = False
 
     def reader(self) -> JournalReader:
         """Return the reader. Raises one of `FAILURES`."""
+        if self._is_closed:  # a list can be painted once more, and nobody would close the file again
+            raise sqlite3.ProgrammingError("the file is closed")
         found = self.path.stat()
         inode = (found.st_dev, found.st_ino)
         if self._reader is None or inode != self._inode:
-            self.close()
+            self._close_reader()
             self._reader, self._inode = JournalReader(self.path), inode
         return self._reader
 
     def close(self) -> None:
-        """Close the file."""
+        """Close the file for good."""
+        self._is_closed = True
+        self._close_reader()
+
+    def _close_reader(self) -> None:
         reader, self._reader = self._reader, None
         if reader is not None:
             with suppress(sqlite3.Error):

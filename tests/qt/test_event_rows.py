@@ -1,4 +1,4 @@
-"""The journal worker is destroyed in the main thread, also if a query is still running."""
+"""The journal worker and the open file end cleanly, also if somebody still asks for rows."""
 
 import threading
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.qt.event_rows import JournalWorker, Priority
+from helios_desktop.qt.event_rows import JournalWorker, OpenFile, Priority, at_once
 from tests.qt.recorded import Recording
 
 
@@ -32,3 +32,11 @@ def test_worker_closed_during_a_query_is_destroyed_in_the_main_thread(qtbot: QtB
     may_answer.set()
     qtbot.waitUntil(lambda: bool(died_in))
     assert (died_in, answers) == ([threading.main_thread()], [])
+
+
+def test_closed_file_is_not_opened_again(tmp_path: Path) -> None:
+    Recording(tmp_path / "a.journal").close()
+    file = OpenFile(tmp_path / "a.journal")
+    assert at_once(file, lambda _reader: "read", 60) == "read"
+    file.close()
+    assert at_once(file, lambda _reader: "read", 60) is None
