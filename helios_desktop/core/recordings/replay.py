@@ -31,6 +31,8 @@ FRAME_S: Final = 1 / 30
 SPEEDS: Final = (0.1, 0.5, 1.0, 2.0, 5.0, 10.0, 60.0, 300.0, 1000.0)
 MAX_PER_FRAME: Final = 500
 """Maximum number of observations to fold per update. If there are more, the replay jumps to the nearest checkpoint."""
+_PER_TURN: Final = 100
+"""After so many, the event loop gets a turn: a fold can take half a millisecond."""
 MAX_IDLE_NS: Final = 10_000_000_000
 """A longer period without observations is skipped, since a recording has at least one per second."""
 PROBLEMS: Final = EventFilter(severities=frozenset({Severity.CRITICAL}))
@@ -135,14 +137,14 @@ class Replay:
         """Go to a time, or to the nearest recorded one. Raises `sqlite3.Error`."""
         at_ns = min(max(at_ns, self.first_ns), self.last_ns)
         async with self._moving:
-            self._apply(await self._read(lambda: self._plan_move(self._reader.seq_at(at_ns), at_ns)))
+            await self._apply(await self._read(lambda: self._plan_move(self._reader.seq_at(at_ns), at_ns)))
 
     async def seek_event(self, number: int) -> bool:
         """Go to the time of an event. Return False if the event is not stored. Raises `sqlite3.Error`."""
         async with self._moving:
             move = await self._read(lambda: self._plan_move_to_event(number))
             if move is not None:
-                self._apply(move)
+                await self._apply(move)
             return move is not None
 
     async def step(self, forwards: bool, chosen: EventFilter = ALL) -> int | None:
@@ -164,7 +166,7 @@ class Replay:
             if found is None:
                 return None
             number, move = found
-            self._apply(move)
+            await self._apply(move)
             return number
 
     async def refresh_end(self) -> None:
@@ -201,7 +203,7 @@ class Replay:
                 async with self._moving:
                     if self._playing is playing:
                         until_ns = min(self.last_ns, self._at_ns + passed_ns)
-                        self._apply(await self._read(partial(self._plan_advance, until_ns)))
+                        await self._apply(await self._read(partial(self._plan_advance, until_ns)))
         except FAILURES as error:
             self.failed(error)
         finally:
@@ -239,11 +241,13 @@ class Replay:
 
     # This method changes what is shown, so it runs on the event loop
 
-    def _apply(self, move: _Move) -> None:
+    async def _apply(self, move: _Move) -> None:
         if move.position is not None:
             self._position, self._seq, self._at_ns = move.position, move.position.seq, move.at_ns
             self.jumped()
-        for seq, observation in move.observations:
+        for count, (seq, observation) in enumerate(move.observations, 1):
+            if count % _PER_TURN == 0:
+                await asyncio.sleep(0)
             self._seq = seq
             self._at_ns = observation.received_ns
             recorded = self._position.projection.apply(observation)
