@@ -1,18 +1,27 @@
 """Draws the lanes, the selected graphs and the time axis, between the gutter at the left and the names at the right."""
 
 import math
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final
 
-import msgspec
-from msgspec import Struct
-from PySide6.QtCore import QPoint, QPointF, QRect, QRectF, QSettings, QSize, Qt, QTimer, Signal
+from PySide6.QtCore import (
+    QCoreApplication,
+    QEvent,
+    QPoint,
+    QPointF,
+    QRect,
+    QRectF,
+    QSettings,
+    QSize,
+    Qt,
+    QTimer,
+    Signal,
+)
 from PySide6.QtGui import QColor, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.health import Writes
-from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import SeriesKey, is_heartbeat
+from helios_desktop.core.cluster.series import SeriesKey
 from helios_desktop.core.model.formatting import time_text, zone_label
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
@@ -20,18 +29,7 @@ from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.definitions import (
-    COMMIT_RATE,
     LAG,
-    LATENCY,
-    MEDIAN_LATENCY,
-    METRIC,
-    OTHER_RPCS,
-    ROUND_TRIP,
-    TERM,
-    WAL_FSYNC,
-    GraphDefinition,
-    measured_graphs,
-    metric_graphs,
     standard_graphs,
 )
 from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, VisibleData
@@ -40,6 +38,7 @@ from helios_desktop.qt.graphs.history import History, IncidentMark, Period, outa
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
 from helios_desktop.qt.graphs.samples import Span
+from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for
@@ -48,9 +47,6 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
-_SETTING: Final = "graphs"
-_DEFAULT: Final = (COMMIT_RATE, LAG, TERM)
-"""The graphs that are shown beside the latency, if the user selected none."""
 AXIS_PX: Final = 20
 GAP_PX: Final = 16
 _LANES_GAP_PX: Final = 14
@@ -70,69 +66,6 @@ _CALM_REDRAW_NS: Final = 4_900_000_000
 """The time between two statuses of a node."""
 _CALM_STEPS: Final = 60
 """While the cluster is calm, the graphs are still drawn at least this many times per visible range."""
-
-
-class GraphChoice(Struct, frozen=True, omit_defaults=True):
-    """The stored selection: the keys of the shown graphs."""
-
-    shown: tuple[str, ...] = ()
-
-
-class GraphSelection:
-    """All graphs by their keys, and the selected ones."""
-
-    def __init__(self, definitions: Iterable[GraphDefinition], settings: QSettings) -> None:
-        self._settings = settings
-        try:
-            self._choice = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=GraphChoice)
-        except msgspec.MsgspecError:  # people can edit the file
-            self._choice = GraphChoice()
-        self.graphs: dict[str, GraphRow] = {}
-        self.latency = LATENCY
-        """The key of the latency that decides how long a write takes: of the leader's RPCs, or of the disks."""
-        self._missing = frozenset({ROUND_TRIP, OTHER_RPCS})
-        self._add(definitions)
-
-    @property
-    def titles(self) -> dict[str, str]:
-        """The titles by key, without the graphs that this source never has."""
-        return {key: graph.definition.title for key, graph in self.graphs.items() if key not in self._missing}
-
-    def available(self, keys: Iterable[str]) -> list[str]:
-        """Return those of these graphs that the source has; if it has none, its latency and the commits."""
-        found = dict.fromkeys(ROUND_TRIP if key == LATENCY and key in self._missing else key for key in keys)
-        return [key for key in found if key in self.titles] or [self.latency, COMMIT_RATE]
-
-    def shown(self, default_count: int) -> list[str]:
-        """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
-        known = [key for key in self._choice.shown if key in self.titles]
-        return known or [self.latency, *_DEFAULT][:default_count]
-
-    def show(self, keys: Sequence[str]) -> None:
-        """Show these graphs."""
-        # Those of metrics that this cluster does not have stay selected for other clusters.
-        others = [key for key in self._choice.shown if key not in self.titles]
-        self._choice = GraphChoice((*keys, *others))
-        self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
-
-    def update_source(self, keys: Collection[SeriesKey]) -> None:
-        """Offer the graphs that only some sources have, if they are among these series."""
-        found = [*measured_graphs(keys), *metric_graphs(keys)]
-        known = {definition.key for definition in found}
-        # A source that measures the disks of the members does not measure the RPCs between them.
-        has_rpcs = WAL_FSYNC not in known or any(key.kind in ("rpc", "peer") for key in keys)
-        self._missing = frozenset({ROUND_TRIP} if has_rpcs else {LATENCY, MEDIAN_LATENCY})
-        if not any(key.rpc or (key.kind == "rpc" and not is_heartbeat(key.name)) for key in keys):
-            self._missing |= {OTHER_RPCS}
-        self.latency = LATENCY if has_rpcs else WAL_FSYNC
-        for key in [key for key in self.graphs if (key.startswith(METRIC) or key in GRAPHS) and key not in known]:
-            graph = self.graphs.pop(key)
-            if graph.plot is not None:
-                graph.plot.deleteLater()
-        self._add(definition for definition in found if definition.key not in self.graphs)
-
-    def _add(self, definitions: Iterable[GraphDefinition]) -> None:
-        self.graphs |= {definition.key: GraphRow(definition) for definition in definitions}
 
 
 class GraphCanvas(QWidget):
@@ -166,6 +99,7 @@ class GraphCanvas(QWidget):
         self._max_graphs, self._graph_px = 2, 100
         self._lanes_px = self._graph_count = 0
         self._drawn_ns = 0
+        self._is_stale = False
         self._follower: str | None = None
         self._has_pyqtgraph = False
         self.setAccessibleName("Graphs")
@@ -324,13 +258,19 @@ class GraphCanvas(QWidget):
         period_ns = _REDRAW_NS
         if view.is_calm:
             period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // _CALM_STEPS))
-        if abs(view.now_ns - self._drawn_ns) >= period_ns:
+        if self._is_stale or abs(view.now_ns - self._drawn_ns) >= period_ns:
             self._update(view.source)
 
     def redraw(self) -> None:
-        """Draw immediately."""
-        if self.isVisible() and self.view.source is not None:
-            self._update(self.view.source)
+        """Draw before the next paint, and only once: a click can change source, range and size, each several times."""
+        self._is_stale = True
+        QCoreApplication.postEvent(self, QEvent(QEvent.Type.LayoutRequest))  # Qt delivers it before it paints
+
+    def event(self, event: QEvent) -> bool:
+        """Draw if that is due. Mouse and keys act on what is drawn, so they need it too."""
+        if (event.type() is QEvent.Type.LayoutRequest or event.isInputEvent()) and self._is_stale:
+            self.refresh()
+        return super().event(event)
 
     def read(self, at_ns: int | None) -> None:
         """Show the values at this time; None for the latest ones."""
@@ -349,8 +289,9 @@ class GraphCanvas(QWidget):
         self.redraw()
 
     def _show_node(self) -> None:
-        self.redraw()
+        self._follower = None
         self.heights_changed.emit()
+        self.redraw()
 
     def _first_s(self) -> float:
         source = self.view.source
@@ -376,6 +317,7 @@ class GraphCanvas(QWidget):
         if self.lanes_px != self._lanes_px or self.wanted_graphs != self._graph_count:
             self._lanes_px, self._graph_count = self.lanes_px, self.wanted_graphs
             self.heights_changed.emit()
+        self._is_stale = False
         self.marks = list(self._find_markers(periods, view.theme))
         self.data = self._visible_data(periods)
         self._look = self._look_of(periods)

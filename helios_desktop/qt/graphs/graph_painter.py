@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from typing import Final, NamedTuple
 
 import numpy as np
@@ -26,7 +27,7 @@ from helios_desktop.qt.graphs.painting import (
     fitted_name,
     text_width,
 )
-from helios_desktop.qt.graphs.samples import FRESH_S, Polyline, Span, crosses, only, split_at, times_without_data
+from helios_desktop.qt.graphs.samples import FRESH_S, Array, Polyline, Span, extents, only, split_at, times_without_data
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme
@@ -140,26 +141,38 @@ class GraphPainter:
 
     # Words in the plot
 
-    def _place(self, text: str, colour: QColor, px: int, places: Iterable[tuple[float, float, bool]]) -> bool:
+    def _place(
+        self,
+        text: str,
+        colour: QColor,
+        px: int,
+        places: Iterable[tuple[float, float, bool]],
+        avoid: Sequence[QRectF] = (),
+    ) -> bool:
         """Add a label at the first free place: x, middle, and whether it ends at x. Return whether there was one."""
-        width, origin = text_width(text, px), self.area.topLeft()
+        width = text_width(text, px)
+        taken_at = cache(lambda left: self._taken(left, left + width, avoid))  # most places differ only in height
         for x, middle, is_right in places:
-            area = QRectF(x - width * is_right, middle - px / 2 - 1, width, px + 2)
-            padded = area.adjusted(-3, -1, 3, 1)
-            inner = padded.translated(-origin)
-            if (
-                self.area.contains(area)
-                and not any(padded.intersects(other) for other in self._covered)
-                and not any(padded.left() <= marker_x <= padded.right() for marker_x in self._marker_xs)
-                and not area.top() <= (self._threshold_y or -math.inf) <= area.bottom()
-                and not any(
-                    crosses(one, inner.left(), inner.top(), inner.right(), inner.bottom()) for one in self._pixels
-                )
-            ):
+            if (taken := taken_at(left := x - width * is_right)) is None:
+                continue
+            area = QRectF(left, middle - px / 2 - 1, width, px + 2)
+            if self.area.contains(area) and not ((taken[0] <= area.bottom() + 1) & (taken[1] >= area.top() - 1)).any():
                 self.labels.append(Label(text, area, colour, px))
                 self._covered.append(area)
                 return True
         return False
+
+    def _taken(self, left: float, right: float, avoid: Sequence[QRectF]) -> Array | None:
+        """Return the tops and the bottoms of all that is near this column; None if a marker passes through it."""
+        left, right, origin = left - 3, right + 3, self.area.topLeft()
+        if any(left <= x <= right for x in self._marker_xs):
+            return None
+        near = [one for one in (*self._covered, *avoid) if one.left() < right and one.right() > left]
+        spans = [(one.top(), one.bottom()) for one in near]
+        if self._threshold_y is not None:
+            spans.append((self._threshold_y + 1, self._threshold_y - 1))  # a label may touch it
+        lines = [extents(one, left - origin.x(), right - origin.x()) + origin.y() for one in self._pixels]
+        return np.hstack([np.reshape(spans, (-1, 2)).T, *lines])
 
     def _off_area(self, span: Gap) -> QRectF:
         left, right = self._x(span.since_ns), self._x(span.until_ns or self.graph.data.now_ns)
@@ -198,14 +211,12 @@ class GraphPainter:
         areas = [area for _outage, area in bands]
         for outage, area in bands:
             others = [other for other in areas if other is not area]
-            self._covered += others
             width = text_width(outage.text, px) + 2 * _GAP_PX
             inside = ((area.right() - _GAP_PX, y, True) for y in self._rows(px) if area.width() >= width)
             sides = [(area.left() - gap, True) for gap in (8, 24)] + [(area.right() + gap, False) for gap in (8, 24)]
             beside = ((x, y, is_right) for y in self._rows(px) for x, is_right in sides)
-            if not self._place(outage.text, theme.text, px, inside):
-                self._place(outage.text, theme.critical_text, px, beside)
-            self._covered = [one for one in self._covered if one not in others]
+            if not self._place(outage.text, theme.text, px, inside, others):
+                self._place(outage.text, theme.critical_text, px, beside, others)
 
     def _label_lines(self) -> None:
         """Name the line that has an unusual extreme, and each line that ends early where it ends."""

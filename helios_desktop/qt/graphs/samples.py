@@ -130,14 +130,14 @@ def only(line: Polyline, wanted: npt.NDArray[np.bool_]) -> Polyline:
     return Polyline(line.x[wanted], line.y[wanted], joins[wanted])
 
 
-def crosses(line: Polyline, left: float, top: float, right: float, bottom: float) -> bool:
-    """Return whether the line passes through a rectangle."""
+def extents(line: Polyline, left: float, right: float) -> Array:
+    """Return the lowest and the highest y of each segment of the line between two x, with the shape (2, segments)."""
     x, y, joins = line
     at = np.flatnonzero(joins[:-1] & (x[1:] >= left) & (x[:-1] <= right))
     x0, x1, y0, y1 = x[at], x[at + 1], y[at], y[at + 1]
     slopes = np.divide(y1 - y0, x1 - x0, out=np.zeros(len(at)), where=x1 > x0)
     first, last = y0 + slopes * np.maximum(0, left - x0), y1 - slopes * np.maximum(0, x1 - right)
-    return bool(((np.minimum(first, last) <= bottom) & (np.maximum(first, last) >= top)).any())
+    return np.sort([first, last], axis=0)
 
 
 def median(values: Array) -> float:

@@ -66,6 +66,7 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     assert text(window, "sessions") == "sessions, 2, highest, add graph"
     live.now_s += 60
     window.panels.charts.redraw()
+    QApplication.sendPostedEvents()
     assert text(window, "requests") == "requests, no data, add graph"
 
 
@@ -84,6 +85,7 @@ async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window
 async def test_metric_that_is_turned_off_leads_to_the_subscriptions(window: MainWindow, live: Story) -> None:
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.CUSTOM_METRICS})
     window.panels.charts.redraw()
+    QApplication.sendPostedEvents()
     assert text(window, "requests") == "requests, Turned off, add graph"
     requested = QSignalSpy(window.view.subscriptions_requested)
     click(window, "requests", window.panels.graph_list.width() - 80)

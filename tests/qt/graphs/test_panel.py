@@ -80,8 +80,14 @@ def run(story: Story, seconds: int, p99_ms: float = 4.0) -> None:
         latency_report(story, p99_ms)
 
 
+def drawn(panel: GraphsPanel) -> GraphsPanel:
+    """Return the panel as the next paint would find it."""
+    QApplication.sendPostedEvents(panel)
+    return panel
+
+
 def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
-    return panel.selection.graphs[key]
+    return drawn(panel).selection.graphs[key]
 
 
 def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
@@ -91,8 +97,8 @@ def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
 
 def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
     """Return the pixel of a time in the first graph."""
-    start_ns, end_ns = panel.visible_ns()
-    area = panel.area_of(panel.graphs[0])
+    start_ns, end_ns = drawn(panel).visible_ns()
+    area = panel.area_of(drawn(panel).graphs[0])
     return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
 
 
@@ -109,7 +115,7 @@ def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live
     view.show(live.monitor)
     assert reading(panel) == ("4 ms", "slowest follower")
     assert reading(panel, "commit_rate") == ("1 /s", "index 104 247")
-    assert f"Latency p99 4{NBSP}ms, slowest follower, node2 4{NBSP}ms, node3 2" in panel.accessibleDescription()
+    assert f"Latency p99 4{NBSP}ms, slowest follower, node2 4{NBSP}ms, node3 2" in drawn(panel).accessibleDescription()
 
 
 def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
@@ -167,11 +173,11 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     view.show(live.monitor)
     assert reading(panel) == ("Off", "")
     assert max(graph(panel).values())[0] <= START_S + 20
-    assert "You turned off Latency at 22:13:40." in [label.text for label in panel.drawn[0].labels]
-    picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(panel.drawn[0].area.top()) + 9)
+    assert "You turned off Latency at 22:13:40." in [label.text for label in drawn(panel).drawn[0].labels]
+    picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
     assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
-    (button,) = panel.findChildren(FlatButton)
+    (button,) = drawn(panel).findChildren(FlatButton)
     assert button.isVisible()
     button.click()
     assert Topic.LATENCY in live.monitor.topics
@@ -189,7 +195,7 @@ def test_line_of_the_new_leader_ends_and_is_named_there(panel: GraphsPanel, view
         panel.refresh()
         assert cluster.story.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
-    assert "node-1" in [label.text for label in panel.drawn[0].labels]
+    assert "node-1" in [label.text for label in drawn(panel).drawn[0].labels]
 
 
 def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
@@ -209,11 +215,11 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
     run(live, 20)
     run(live, 20, p99_ms=8.0)
     view.show(live.monitor)
-    panel.point((START_S + 10) * NS)
+    drawn(panel).point((START_S + 10) * NS)
     assert reading(panel) == ("4 ms", "slowest follower")
-    panel.point((START_S - 15) * NS)
+    drawn(panel).point((START_S - 15) * NS)
     assert reading(panel) == ("", "no data")
-    panel.point(None)
+    drawn(panel).point(None)
     assert reading(panel) == ("8 ms", "slowest follower")
 
 
@@ -223,29 +229,29 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
 def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
     view.show(live.monitor)
-    first = panel.visible_ns()
+    first = drawn(panel).visible_ns()
     run(live, 5)
     panel.refresh()
-    assert panel.visible_ns()[1] - first[1] == pytest.approx(5 * NS, abs=NS)
+    assert drawn(panel).visible_ns()[1] - first[1] == pytest.approx(5 * NS, abs=NS)
     view.pause(True)
-    paused = panel.visible_ns()
+    paused = drawn(panel).visible_ns()
     run(live, 5)
     panel.refresh()
-    assert panel.visible_ns() == paused
+    assert drawn(panel).visible_ns() == paused
 
 
 def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
     run(live, 30, p99_ms=3.0)
     view.show(live.monitor)
-    graph(panel).update(panel.data._replace(studied=(START_S + 25, START_S + 40)))
+    graph(panel).update(drawn(panel).data._replace(studied=(START_S + 25, START_S + 40)))
     assert reading(panel) == ("3 ms", "no rise")
 
 
 def test_value_of_the_studied_time_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
     view.show(live.monitor)
-    graph(panel).update(panel.data._replace(studied=(START_S - 60, START_S + 30)))
+    graph(panel).update(drawn(panel).data._replace(studied=(START_S - 60, START_S + 30)))
     assert reading(panel) == ("4 ms", "")
 
 
@@ -255,7 +261,7 @@ def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, 
     for observation in read_run(RECORDINGS / f"single-killed{SUFFIX}").product:
         projection.apply(observation)
     state = projection.state
-    commits = GraphRow(next(one.definition for one in panel.graphs if one.definition.is_low_bad))
+    commits = GraphRow(next(one.definition for one in drawn(panel).graphs if one.definition.is_low_bad))
     (incident,) = (*state.open_incidents, *state.recent_incidents)
     scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
     period = Period(scale.since_ns, scale.until_ns, state, projection.series, ())
@@ -272,12 +278,12 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     view.show(live.monitor)
     selected = QSignalSpy(panel.range_selected)
     drag(panel, START_S + 10, START_S + 30)
-    assert [at_ns / NS - START_S for at_ns in panel.visible_ns()] == pytest.approx([10, 30], abs=0.2)
+    assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
     assert view.is_paused
     qtbot.waitUntil(lambda: selected.count() == 1)
-    assert selected.at(0)[0][0] == panel.visible_ns()[0]
+    assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
     assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
-    assert not {label.text for label in panel.drawn[0].labels} & set(view.state.members), "no line stands out"
+    assert not {label.text for label in drawn(panel).drawn[0].labels} & set(view.state.members), "no line stands out"
     QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)
@@ -287,22 +293,22 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
 def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 50)
     view.show(live.monitor)
-    at, length_ns = place(panel, START_S + 20), panel.visible_ns()[1] - panel.visible_ns()[0]
+    at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
     nothing = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
     wheel = QWheelEvent(QPointF(at), panel.mapToGlobal(QPointF(at)), QPoint(), QPoint(0, 120), *nothing, False)
     QApplication.sendEvent(panel, wheel)
-    assert panel.visible_ns()[1] - panel.visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
+    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
     assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
 
 
 def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 50)
     view.show(live.monitor)
-    first = panel.visible_ns()
+    first = drawn(panel).visible_ns()
     QTest.keyClick(panel, Qt.Key.Key_Left)
-    assert panel.visible_ns()[1] < first[1]
+    assert drawn(panel).visible_ns()[1] < first[1]
     QTest.keyClick(panel, Qt.Key.Key_Plus)
-    assert panel.visible_ns()[1] - panel.visible_ns()[0] < first[1] - first[0]
+    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] < first[1] - first[0]
     QTest.keyClick(panel, Qt.Key.Key_Escape)
     assert panel.range.selected is None
 
@@ -328,7 +334,7 @@ def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, 
     run(live, 50)
     view.show(live.monitor)
     actions.ask_range()
-    dialog = panel.findChild(RangeDialog)
+    dialog = drawn(panel).findChild(RangeDialog)
     assert isinstance(dialog, RangeDialog)
     dialog.start.setText("22:13:40")
     dialog.end.setText("22:13:30")
@@ -365,9 +371,9 @@ async def test_lanes_and_graphs_show_earlier_sessions(
     view.show(recorded.monitor)
     # The first session ended a minute before this one began.
     await until(lambda: min(graph(panel, "commit_rate").values())[0] < START_S + 30)
-    leaders = [lead.leader for lead in panel.lanes.leads if lead.leader is not None]
+    leaders = [lead.leader for lead in drawn(panel).lanes.leads if lead.leader is not None]
     assert (leaders[0], leaders[-1]) == ("node1", "node2")
-    assert panel.lanes.leads[0].since_ns < (START_S + 30) * NS
+    assert drawn(panel).lanes.leads[0].since_ns < (START_S + 30) * NS
     panel.close_files()
 
 
@@ -377,29 +383,29 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
     view.show(recorded.monitor)
     activated = QSignalSpy(panel.event_activated)
     QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=place(panel, recorded.now_s - 3, y=10))
-    assert recorded.monitor.log[activated.at(0)[0]].at_ns == panel.lanes.leads[-1].since_ns
-    assert panel.tip_at(QPointF(place(panel, recorded.now_s - 3, y=10))).startswith("Leader node2")
+    assert recorded.monitor.log[activated.at(0)[0]].at_ns == drawn(panel).lanes.leads[-1].since_ns
+    assert drawn(panel).tip_at(QPointF(place(panel, recorded.now_s - 3, y=10))).startswith("Leader node2")
     panel.close_files()
 
 
 def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
     view.show(live.monitor)
-    one = panel.lanes_px
+    one = drawn(panel).lanes_px
     panel.resize(1_500, panel.height())
-    assert panel.lanes_px == 3 * one
-    assert [lane.node for lane in panel.lanes.lanes] == ["node1", "node2", "node3"]
+    assert drawn(panel).lanes_px == 3 * one
+    assert [lane.node for lane in drawn(panel).lanes.lanes] == ["node1", "node2", "node3"]
 
 
 def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
     view.show(live.monitor)
     view.open_node("node2")
-    assert [lane.node for lane in panel.lane_rows if lane is not None] == ["node2"]
-    assert [one.definition.title for one in panel.graphs] == ["Lag", "Latency p99"]
+    assert [lane.node for lane in drawn(panel).lane_rows if lane is not None] == ["node2"]
+    assert [one.definition.title for one in drawn(panel).graphs] == ["Lag", "Latency p99"]
     assert {name for _at_s, name, _value in graph(panel, "lag").values()} == {"node2"}
     view.open_node("node1")  # the leader
-    assert [one.definition.key for one in panel.graphs] == ["latency", "commit_rate"]
+    assert [one.definition.key for one in drawn(panel).graphs] == ["latency", "commit_rate"]
 
 
 # --- Actions ----------------------------------------------------------------------------------------------------------
@@ -418,7 +424,7 @@ def test_selected_graphs_are_remembered(
     assert [one.definition.key for one in other.graphs] == ["term", "commit_rate"]
     panel.toggle("term")
     panel.toggle("commit_rate")
-    assert [one.definition.key for one in panel.graphs] == ["commit_rate"]
+    assert [one.definition.key for one in drawn(panel).graphs] == ["commit_rate"]
 
 
 def test_unreadable_selection_is_ignored(view: ViewContext, settings: QSettings, qtbot: QtBot) -> None:
@@ -435,19 +441,19 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
         live.frame("node1", "custom_metrics", {"metrics": metrics})
     view.show(live.monitor)
     for key in ("metric:gauge:queue", "metric:counter:requests"):
-        panel.toggle(key)
+        drawn(panel).toggle(key)
     panel.toggle("latency")
     panel.toggle("commit_rate")
     assert reading(panel, "metric:gauge:queue") == ("50", "")
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
     view.show(Story().monitor)
-    assert "metric:gauge:queue" not in panel.selection.titles
+    assert "metric:gauge:queue" not in drawn(panel).selection.titles
 
 
 def test_votes_have_a_graph_once_one_was_sent(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 5)
     view.show(live.monitor)
-    assert "other_rpcs" not in panel.selection.titles
+    assert "other_rpcs" not in drawn(panel).selection.titles
     for p99_ms in (30.0, 40.0, 40.0):
         live.now_s += 1
         latency_report(live, p99_ms, "request_vote")
@@ -477,8 +483,9 @@ def test_graph_of_an_open_node_has_a_menu(
 def test_values_are_a_table(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
     run(live, 10)
     view.show(live.monitor)
+    drawn(panel)
     actions.show_table()
-    dialog = panel.findChild(ValuesDialog)
+    dialog = drawn(panel).findChild(ValuesDialog)
     assert isinstance(dialog, ValuesDialog)
     model = dialog.table.model()
     assert model is not None
@@ -495,7 +502,7 @@ def test_table_reads_the_values_of_each_graph_once(
     view.show(live.monitor)
     with mock.patch.object(GraphRow, "values", autospec=True, side_effect=GraphRow.values) as values:
         actions.show_table()
-    assert values.call_count == len(panel.graphs)
+    assert values.call_count == len(drawn(panel).graphs)
 
 
 def test_graph_is_copied_as_data_and_as_picture(
@@ -522,7 +529,7 @@ def test_lines_are_drawn_after_the_first_paint(
 
     def has_line() -> bool:
         picture, x = panel.grab().toImage(), place(panel, START_S + 25).x()
-        area = panel.area_of(panel.graphs[0]).toRect()
+        area = panel.area_of(drawn(panel).graphs[0]).toRect()
         # Brighter than the grid, which has the colour of hairlines.
         return any(picture.pixelColor(x, y).lightness() > 150 for y in range(area.top() + 2, area.bottom() - 2))
 
@@ -536,7 +543,7 @@ async def test_all_states_can_be_drawn(
     view.set_appearance(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
     view.show(recorded.monitor)
     panel.range.follow(0)
-    panel.point((START_S + 20) * NS)
+    drawn(panel).point((START_S + 20) * NS)
     for width in (1_000, 1_500, 2_600):
         panel.resize(width, panel.height())
         assert not panel.grab().isNull()
@@ -615,28 +622,30 @@ async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
     clock = count(story.now_ns)
     monkeypatch.setattr(story.monitor, "now_ns", lambda: next(clock))
     view.show(story.monitor)
-    assert {marker.colour.name() for _mark, marker in panel.marks} == {DARK.critical.name()}
+    assert {marker.colour.name() for _mark, marker in drawn(panel).marks} == {DARK.critical.name()}
 
 
 async def test_etcd_shows_its_disks_in_place_of_the_latency(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
     view.show((await pictures.slow_disk(tmp_path)).monitor)
-    assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"]
-    assert "latency" not in panel.selection.titles
-    assert not any("gateway" in one.definition.explanation + one.absence for one in panel.selection.graphs.values())
+    assert [one.definition.key for one in drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
+    assert "latency" not in drawn(panel).selection.titles
+    assert not any(
+        "gateway" in one.definition.explanation + one.absence for one in drawn(panel).selection.graphs.values()
+    )
 
 
 async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
     view.show((await pictures.slow_disk(tmp_path)).monitor)
-    incident = next(mark.incident for mark, _marker in panel.marks if mark.incident.cause == "slow_disk")
+    incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
     other = next(node for node in view.state.members if node != incident.node)
     about_other = msgspec.structs.replace(incident, nodes=(other,))
-    panel.show_incident(IncidentFocus(about_other, panel.visible_ns(), ("wal_fsync", "commit_rate")))
-    assert panel.graphs[0].reading.line == other
-    panel.show_incident(IncidentFocus(incident, panel.visible_ns(), ("commit_rate",)))
+    panel.show_incident(IncidentFocus(about_other, drawn(panel).visible_ns(), ("wal_fsync", "commit_rate")))
+    assert drawn(panel).graphs[0].reading.line == other
+    panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), ("commit_rate",)))
     assert panel.shown_keys == ["commit_rate"]
 
 
@@ -645,22 +654,25 @@ async def test_incident_shows_its_graphs_with_their_extremes(
 ) -> None:
     story = await pictures.slow_disk(tmp_path)
     view.show(story.monitor)
-    incident = next(mark.incident for mark, _marker in panel.marks if mark.incident.cause == "slow_disk")
+    incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
     keys = ("wal_fsync", "unknown", "late_heartbeats", "commit_rate")
-    panel.show_incident(IncidentFocus(incident, panel.visible_ns(), keys, (incident.since_ns,)))
-    assert [one.definition.key for one in panel.graphs] == ["wal_fsync", "commit_rate"], "only two have room"
-    assert panel.graphs[0].definition.value_text(600).startswith("≈"), "also a live value"
-    disk, commits = panel.graphs
+    panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), keys, (incident.since_ns,)))
+    assert [one.definition.key for one in drawn(panel).graphs] == ["wal_fsync", "commit_rate"], "only two have room"
+    disk, commits = drawn(panel).graphs
+    assert disk.definition.value_text(600).startswith("≈"), "also a live value"
     assert (disk.reading.extreme, disk.reading.line, disk.reading.is_high) == ("peak", incident.node, True)
     assert disk.reading.value.startswith("≈")
     assert disk.reading.point is not None
     assert disk.reading.point[1] == max(value for _at_s, _name, value in disk.values())
     assert disk.reading.detail.startswith("usually")
     assert commits.reading.extreme == "lowest"
-    assert {incident.node, "Log scale", f"slow above 128{NBSP}ms"} <= {label.text for label in panel.drawn[0].labels}
-    assert [lane and lane.node for lane in panel.lane_rows][:2] == [incident.node, incident.new_leader]
+    assert {incident.node, "Log scale", f"slow above 128{NBSP}ms"} <= {
+        label.text for label in drawn(panel).drawn[0].labels
+    }
+    assert [lane and lane.node for lane in drawn(panel).lane_rows][:2] == [incident.node, incident.new_leader]
     assert not panel.grab().isNull()
     panel.show_incident(IncidentFocus(incident, None, keys))
+    drawn(panel)
     assert (disk.reading.is_high, disk.reading.extreme) == (True, ""), "while it lasts, values are the present ones"
     panel.toggle("term")
     panel.show_incident(None)

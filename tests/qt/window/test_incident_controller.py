@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtCore import QPoint, QSettings, Qt
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtTest import QTest
+from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.model.incident import Incident
@@ -214,3 +214,15 @@ async def test_new_incident_is_listed_while_a_past_one_is_shown(
     await until(lambda: incidents.total == 2)
     assert [entry.is_lasting for entry in incidents.entries if entry.incident] == [True, False]
     assert window.view.is_past_incident
+
+
+async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:
+    made, incident = await cut_off(None)
+    window.show_monitor(made.story.monitor)
+    QApplication.processEvents()
+    charts = window.panels.charts
+    updated = QSignalSpy(charts.updated)
+    window.show_incident(incident)
+    QApplication.sendPostedEvents()
+    assert updated.count() == 1
+    assert [one.area for one in charts.drawn] == [charts.area_of(graph) for graph in charts.graphs]

@@ -12,6 +12,8 @@ import random
 import sys
 from collections.abc import Sequence
 
+from helios_desktop.core.system.process import tune
+
 
 def main(arguments: Sequence[str]) -> int:
     """Play, and print what was found."""
@@ -33,7 +35,8 @@ def main(arguments: Sequence[str]) -> int:
     print(f"seed {seed}, {options.minutes:g} minutes", flush=True)
     app = QApplication(["helios-desktop"])
     load_fonts()
-    gc.freeze()  # as the program does
+    tune()  # as the program does
+    gc.freeze()
 
     async def run() -> int:
         say = (lambda line: print(line, flush=True)) if options.verbose else (lambda _line: None)
