@@ -21,7 +21,7 @@ from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import PatternError
-from helios_desktop.core.system.threads import is_cancelled
+from helios_desktop.core.system.threads import giving_way, is_cancelled
 
 T = TypeVar("T")
 FAILURES: Final = (sqlite3.Error, OSError, SchemaError, DamagedError)
@@ -97,6 +97,7 @@ class JournalWorker(QObject):
     """
 
     _answered = Signal(object)
+    _called = Signal(object)
     _ended = Signal()
 
     def __init__(self, path: Path, failed: Callable[[Exception], None]) -> None:
@@ -108,6 +109,7 @@ class JournalWorker(QObject):
         self._order = itertools.count()
         self._generation = 0
         self._answered.connect(self._answer, Qt.ConnectionType.QueuedConnection)
+        self._called.connect(self._call, Qt.ConnectionType.QueuedConnection)
         self._ended.connect(self._release, Qt.ConnectionType.QueuedConnection)
         self._thread = threading.Thread(target=self._work, name="timeline", daemon=True)
         self._thread.start()
@@ -138,6 +140,9 @@ class JournalWorker(QObject):
         if generation == self._generation:
             then(value)
 
+    def _call(self, function: Callable[[], None]) -> None:
+        function()
+
     def _release(self) -> None:
         """Release the object after its thread has ended. This is deferred, because its own slot is running."""
         self._thread.join()
@@ -150,7 +155,7 @@ class JournalWorker(QObject):
                 break
             if self._is_cancelled(generation):
                 continue
-            token = is_cancelled.set(partial(self._is_cancelled, generation))
+            token = is_cancelled.set(giving_way(partial(self._is_cancelled, generation), self._called.emit))
             try:
                 answer = (generation, then, query(self._file.reader()))
             except (*FAILURES, PatternError) as error:

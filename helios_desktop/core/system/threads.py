@@ -4,6 +4,7 @@ import asyncio
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from contextvars import ContextVar
 from typing import Final, TypeVar
 
@@ -14,8 +15,10 @@ Progress = Callable[[float], None]
 IsCancelled = Callable[[], bool]
 
 PROGRESS_INTERVAL_S: Final = 0.05
-UI_PAUSE_S: Final = 0.002
-"""How long a thread pauses after each step while a window is open, so that the window can use the interpreter."""
+SLICE_S: Final = 0.01
+"""How long a job works before it lets the event loop finish its turn."""
+MAX_YIELD_S: Final = 0.5
+"""How long it waits for that. The loop may be waiting for something that the job holds."""
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
 """Whether the job of this thread was cancelled. Reading a recording then raises `sqlite3.OperationalError`."""
@@ -24,12 +27,14 @@ is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", defaul
 async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: False) -> T:
     """Return the result of `call`. If this task is cancelled, set `is_cancelled` for the call, and wait for its end.
 
+    Whenever the call checks `is_cancelled`, the event loop has priority.
+
     should_stop: another reason to set `is_cancelled`
     """
-    cancelled = threading.Event()
+    loop, cancelled = asyncio.get_running_loop(), threading.Event()
 
     def run() -> T:
-        is_cancelled.set(lambda: cancelled.is_set() or should_stop())
+        is_cancelled.set(giving_way(lambda: cancelled.is_set() or should_stop(), loop.call_soon_threadsafe))
         return call()
 
     running = asyncio.ensure_future(asyncio.to_thread(run))
@@ -43,12 +48,32 @@ async def in_thread(call: Callable[[], T], should_stop: IsCancelled = lambda: Fa
         raise
 
 
+def giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], None]], object]) -> IsCancelled:
+    """Return `should_stop` for a job of this thread. After each `SLICE_S`, it first lets the loop finish its turn.
+
+    Painting takes the interpreter's lock hundreds of times, and would wait each time for a thread that computes.
+    """
+    thread, due_s = threading.get_ident(), time.monotonic() + SLICE_S
+
+    def check() -> bool:
+        nonlocal due_s
+        # A callback that the job has scheduled runs with a copy of its context, but in the loop's thread.
+        if time.monotonic() >= due_s and threading.get_ident() == thread and not should_stop():
+            is_free = threading.Event()
+            with suppress(RuntimeError):  # the loop is closed
+                call_on_loop(is_free.set)
+                is_free.wait(MAX_YIELD_S)
+            due_s = time.monotonic() + SLICE_S
+        return should_stop()
+
+    return check
+
+
 async def run_with_progress(
     work: Callable[[Progress, IsCancelled], T],
     *,
     progress: Progress,
     should_stop: IsCancelled = lambda: False,
-    pause_s: float = 0.0,
 ) -> T:
     """Run `work` with `in_thread`, and return its result.
 
@@ -64,7 +89,5 @@ async def run_with_progress(
         if done >= 1.0 or now_s - last_report_s >= PROGRESS_INTERVAL_S:
             last_report_s = now_s
             loop.call_soon_threadsafe(progress, done)
-        if pause_s:
-            time.sleep(pause_s)
 
     return await in_thread(lambda: work(report_progress, is_cancelled.get()), should_stop)

@@ -30,7 +30,7 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_rec
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
+from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.history.history_painting import Range
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
@@ -233,7 +233,7 @@ async def _save(source: Path, span: Span, path: Path, progress: Progress, is_can
         return manifest, path.stat().st_size
 
     try:
-        manifest, size = await run_with_progress(work, progress=progress, should_stop=is_cancelled, pause_s=UI_PAUSE_S)
+        manifest, size = await run_with_progress(work, progress=progress, should_stop=is_cancelled)
     except CancelledError:
         raise WritingError("Cancelled; no file was written.", is_cancelled=True) from None
     except RecordingError as error:
@@ -266,7 +266,7 @@ async def _report(
         )
 
     try:
-        await run_with_progress(work, progress=progress, should_stop=is_cancelled, pause_s=UI_PAUSE_S)
+        await run_with_progress(work, progress=progress, should_stop=is_cancelled)
     except ExportCancelled as error:
         raise WritingError(str(error), is_cancelled=True) from None
     except (ExportError, RecordingError) as error:

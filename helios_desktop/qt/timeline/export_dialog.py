@@ -37,7 +37,7 @@ from helios_desktop.core.model.formatting import TimeStyle, count_text, size_tex
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
+from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.qt.timeline.event_menu import MAX_COPIED
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form, stacked
@@ -140,7 +140,7 @@ class ExportDialog(WritingDialog):
                 label.clear()
                 work = partial(count_events, source, event_filter)
                 try:
-                    count = await run_with_progress(work, progress=lambda _done: None, pause_s=UI_PAUSE_S)
+                    count = await run_with_progress(work, progress=lambda _done: None)
                 except ExportError:
                     return  # the preview says why
                 self._counts[event_filter] = count
@@ -286,7 +286,7 @@ async def _export(
         return write_export(path, source, request, progress=report, is_cancelled=should_stop)
 
     try:
-        count = await run_with_progress(work, progress=progress, should_stop=is_cancelled, pause_s=UI_PAUSE_S)
+        count = await run_with_progress(work, progress=progress, should_stop=is_cancelled)
     except ExportError as error:
         raise WritingError(str(error), is_cancelled=isinstance(error, ExportCancelled)) from None
     return f"Exported {count_text(count, 'event' if request.format.has_events else 'raw message')} to {path}"

@@ -8,7 +8,7 @@ from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QLabel, QProgressBar, QPushButton, QWidget
 
 from helios_desktop.core.model.formatting import size_text
-from helios_desktop.core.system.threads import UI_PAUSE_S, IsCancelled, Progress, run_with_progress
+from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.qt.widgets.dialogs import ModalDialog
 
 T = TypeVar("T")
@@ -75,7 +75,6 @@ class ProgressDialog(ModalDialog):
                 work,
                 progress=self.show_progress,
                 should_stop=lambda: self.is_cancelled or should_stop(),
-                pause_s=UI_PAUSE_S,
             )
         finally:
             timer.stop()

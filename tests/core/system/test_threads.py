@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
+from helios_desktop.core.system import threads
 from helios_desktop.core.system.threads import in_thread, is_cancelled, run_with_progress
 
 
@@ -47,7 +48,7 @@ async def test_cancelled_task_waits_for_its_thread() -> None:
             progress(0.0)
         ended.set()
 
-    task = asyncio.create_task(run_with_progress(work, progress=lambda _done: None, pause_s=0.001))
+    task = asyncio.create_task(run_with_progress(work, progress=lambda _done: None))
     await has_begun.wait()
     task.cancel()
     with pytest.raises(asyncio.CancelledError):
@@ -71,3 +72,25 @@ async def test_cancelled_task_interrupts_its_thread_and_waits_for_it() -> None:
     await asyncio.wait({task})
     assert task.cancelled()
     assert seen == [False, True]
+
+
+@pytest.mark.parametrize(("max_yield_s", "turn_s", "continues"), [(600.0, 0.1, False), (0.01, 600.0, True)])
+async def test_job_pauses_while_the_loop_is_in_a_turn_but_not_forever(
+    monkeypatch: pytest.MonkeyPatch, max_yield_s: float, turn_s: float, *, continues: bool
+) -> None:
+    monkeypatch.setattr(threads, "SLICE_S", 0.0)
+    monkeypatch.setattr(threads, "MAX_YIELD_S", max_yield_s)
+    has_begun, may_check, has_checked = threading.Event(), threading.Event(), threading.Event()
+
+    def work() -> None:
+        has_begun.set()
+        may_check.wait()
+        is_cancelled.get()()
+        has_checked.set()
+
+    task = asyncio.create_task(in_thread(work))
+    await asyncio.to_thread(has_begun.wait)
+    may_check.set()
+    assert has_checked.wait(turn_s) is continues
+    await task
+    assert has_checked.is_set()
