@@ -50,7 +50,7 @@ class OpenFile:
 
     def reader(self) -> JournalReader:
         """Return the reader. Raises one of `FAILURES`."""
-        if self._is_closed:  # a list can be painted once more, and nobody would close the file again
+        if self._is_closed:  # a list can be painted once more, and the file would stay open
             raise sqlite3.ProgrammingError("the file is closed")
         found = self.path.stat()
         inode = (found.st_dev, found.st_ino)

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import msgspec
 
-from helios_desktop.core.journal.database import check_cancelled, open_journal
+from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
@@ -23,6 +23,6 @@ def write_example(path: Path) -> Incident:
     observations = msgspec.json.decode(data, type=list[Observation])
     meta = {"cluster": "Example: etcd with a slow disk"}
     with closing(open_journal(path)) as connection:
-        projection = write_run(Writer(connection), meta, observations, lambda _count: check_cancelled())
+        projection = write_run(Writer(connection), meta, observations, lambda _count: None)
     events = projection.log.events(projection.log.first)
     return [event.body for event in events if isinstance(event.body, Incident)][-1]

@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.projection import ClusterProjection, blank_proj
 from helios_desktop.core.cluster.series import SeriesStore, Versions, new_samples, versions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, split_at_holes
+from helios_desktop.core.journal.database import check_cancelled
 from helios_desktop.core.journal.notes import PutNote
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
 from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY
@@ -120,6 +121,7 @@ class RunWriter:
     def add(self, observations: Iterable[Observation]) -> None:
         """Fold and write observations."""
         for observation in observations:
+            check_cancelled()
             self._waiting.append(self._projection.apply(observation))
             self._count += 1
             if self._count % self._states_every == 0:
