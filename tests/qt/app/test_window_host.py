@@ -144,6 +144,7 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
     assert window.view.incident == incident
     assert window.panels.timeline.header.tab is Tab.INCIDENTS
     window.incidents.leave_past()
+    QApplication.sendPostedEvents()
     replay, scale = window.shown, window.panels.charts.scale
     assert isinstance(replay, Replay)
     assert window.panels.header.range.text() == "Everything"
