@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Cause, Observation, Phase
 from tests.core.cluster.polled import PolledCluster
 
 
@@ -45,3 +45,22 @@ def test_restart_continues_a_series_only_if_the_last_one_was_quick(down_s: int, 
         cluster.run(30)
     cluster.run(150)
     assert cluster.incidents[0].cause == cause
+
+
+@pytest.mark.parametrize(
+    ("cause", "headline"),
+    [
+        (Cause.REFUSED, "Probably a rolling restart of b and c"),
+        (Cause.TIMEOUT, "c is unreachable"),
+        (Cause.SSH_UNREACHABLE, "c is unreachable"),
+    ],
+)
+def test_member_that_loses_power_after_a_restart_is_no_rolling_restart(cause: Cause, headline: str) -> None:
+    cluster = PolledCluster(calm_s=20)
+    cluster.change("b", responds=False)
+    cluster.run(10)
+    cluster.change("b", responds=True, started_s=30)
+    cluster.run(20)
+    cluster.connect("c", Phase.BACKOFF, cause)
+    cluster.run(15)
+    assert cluster.state.health.headline == headline

@@ -6,10 +6,9 @@ from itertools import takewhile
 
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
-from helios_desktop.core.cluster.losses import JUST_NOW_NS, changes, is_silent
+from helios_desktop.core.cluster.losses import JUST_NOW_NS, changes, is_closed
 from helios_desktop.core.cluster.rule import Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
-from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, PLANNED_NS, RESTART_PAUSE_NS
 from helios_desktop.core.model.timestamps import NS
 
@@ -41,7 +40,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     series = list(takewhile(lambda one: _started_ns(facts, one) - one.after_ns <= PLANNED_NS, series))
     nodes = tuple(sorted({one.node for one in series}))
     if len(nodes) > 1:
-        text = "The members are restarted one at a time, which looks like maintenance."
+        text = "The members went down one at a time, which looks like maintenance."
         level = Health.DEGRADED if lost else Health.HEALTHY
         yield Finding(nodes=nodes, text=text, level=level, since_ns=series[-1].after_ns)
 
@@ -53,7 +52,7 @@ def _is_only_silent(facts: Facts, node: str) -> bool:
         return False
     # While it starts, it can accept connections without responding.
     was_closed = facts.incident(node, "rolling_restart") or facts.incident(node, "stopped")
-    return was_closed is None and (observer.phase in RECEIVING or is_silent(observer, facts.now_ns))
+    return was_closed is None and not is_closed(observer)
 
 
 def _started_ns(facts: Facts, restart: MemberChange) -> int:
@@ -69,12 +68,16 @@ RULE = Rule(
     reads="the uptime of each member",
     rank=11,
     label="Rolling restart",
-    active="rolling restart of {nodes}",
+    active="probably a rolling restart of {nodes}",  # only the operator knows whether it is planned
     resolved="{nodes} {was} restarted one at a time",
     why="only one member at a time is down, as in an upgrade",
-    begins="The first member went down",
+    begins="A member went down",
     ends="The last one was back",
     advice=(
+        Step(
+            "If this is not planned, check the member that is down now.",
+            "For the first minute, a crash or a power loss looks the same.",
+        ),
         Step(
             "Restart the next member only when all are back.",
             "Each member that is down costs a vote.",
