@@ -153,5 +153,5 @@ def _record(row: IncidentRow) -> dict[str, object]:
 def _line(row: IncidentRow, *, is_coloured: bool) -> str:
     text = summary(row.event)
     if row.incident.until_ns is None and row.duration_ns >= NS and not row.incident.is_countdown:
-        text = f"{text}; the incident lasted at least {duration_text(row.duration_ns)}"
+        text = f"{text}; not resolved after {duration_text(row.duration_ns)}"
     return f"{line_start(row.at_ns, row.severity, None, is_coloured=is_coloured)} {escaped(text)}"

@@ -25,6 +25,8 @@ MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS
 _PLAIN_WORDS: Final = re.compile(r"[\w ./=,-]+")
 _PLAIN_HOST: Final = re.compile(r"[\w.:-]+", re.ASCII)
+_FOR_ROOT: Final = ("journalctl ", "dmesg ", "nft ", "ionice ", "ss ")
+"""For other users, these programs fail, or leave things out without an error."""
 TimeText = Callable[[int], str]
 """Formats a time in nanoseconds since the Unix epoch."""
 
@@ -197,6 +199,8 @@ def _command(template: str, arguments: Mapping[str, str], logins: _Logins, capab
         command = template.removeprefix(ON_HOST).format_map({**arguments, **programs})
     except (KeyError, ValueError):
         return ""
+    if template.removeprefix(ON_HOST).startswith(_FOR_ROOT):
+        command = capabilities.programs.get("sudo", "") + command
     is_tool = "{etcdctl}" in template
     if is_tool and capabilities.has_tool_there:
         login = capabilities.login

@@ -137,7 +137,12 @@ class IncidentDetails(DetailsPage):
     def _others(self, story: IncidentStory | None) -> str:
         view = self._view
         found = [
-            DetailLine(self.clock_text(one.since_ns), view.names.shorten(one.sentence), link=f"incident:{place}")
+            DetailLine(
+                self.clock_text(one.since_ns),
+                view.names.shorten(one.sentence),
+                "" if one.back_ns is None else "Recovering.",
+                link=f"incident:{place}",
+            )
             for place, one in enumerate(view.state.open_incidents)
             if story is None or one.key != story.incident.key
         ]

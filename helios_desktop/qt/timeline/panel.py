@@ -158,8 +158,7 @@ class TimelinePanel(QWidget):
         view, scopes = self._view, []
         entry = self.incidents.entry_at(self.incident_list.currentIndex())
         if (story := view.story) is not None:
-            during = EventFilter(since_ns=story.range_ns[0], until_ns=story.range_ns[1])
-            scopes.append(ExportScope("This incident", during))
+            scopes.append(self._period_scope("This incident and the time around it", story.range_ns))
         elif entry is not None and entry.incident is not None and self.header.tab is not Tab.ALL:
             name = f"Selected incident: {entry.strong.rstrip('.')}"
             scopes.append(ExportScope(name, self.incidents.events_filter(entry)))
@@ -168,10 +167,12 @@ class TimelinePanel(QWidget):
             scopes.append(ExportScope("Events that match the filter", listed))
         visible = self.visible_ns()
         if visible is not None:
-            since, until = (row_time_text(at_ns, view.now_ns, view.times) for at_ns in visible)
-            name = f"Visible range, {since} to {until}"
-            scopes.append(ExportScope(name, EventFilter(since_ns=visible[0], until_ns=visible[1])))
+            scopes.append(self._period_scope("Visible range", visible))
         return [*scopes, ExportScope("Everything recorded", EVERYTHING)]
+
+    def _period_scope(self, name: str, span_ns: tuple[int, int]) -> ExportScope:
+        since, until = (row_time_text(at_ns, self._view.now_ns, self._view.times) for at_ns in span_ns)
+        return ExportScope(f"{name}, {since} to {until}", EventFilter(since_ns=span_ns[0], until_ns=span_ns[1]))
 
     def event_menu(self, row: int) -> QMenu:
         """Return what a right click on that row offers."""

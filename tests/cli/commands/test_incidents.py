@@ -55,7 +55,7 @@ async def test_recording_has_one_line_per_incident(observations: list[Observatio
     first, second = await show(path)
     assert " ! node2 was " in first
     assert " for 2" in first
-    assert " ! node3 is stopped; the incident lasted at least 20.0 s" in second
+    assert " ! node3 is stopped; not resolved after 20.0 s" in second
 
 
 async def test_json_has_cause_times_and_duration(observations: list[Observation], tmp_path: Path) -> None:

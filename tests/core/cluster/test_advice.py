@@ -143,6 +143,13 @@ def test_commands_have_the_unit_and_the_log_of_the_distribution(name: str, start
     assert [" ".join(one[4:]) for one in commands] == [start, log]
 
 
+def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
+    commands = [step.command for step in steps_for("stopped", ["a"], over_ssh())]
+    (command,) = (one for one in commands if "journalctl -k" in one)
+    assert command.startswith("ssh -t ")
+    assert shlex.split(command)[-1].startswith("sudo journalctl -k ")
+
+
 def test_cause_of_another_version_has_no_advice() -> None:
     assert steps_for("new_rule", ["b"], three_live().state) == []
 

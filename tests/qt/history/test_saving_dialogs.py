@@ -214,5 +214,5 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     dialog.reject()
     export = window.findChildren(TimelinePanel)[0].open_export()
     assert export is not None
-    assert export.scope.name == "This incident"
+    assert export.scope.name.startswith("This incident and the time around it, ")
     export.reject()

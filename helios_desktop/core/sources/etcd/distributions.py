@@ -144,8 +144,8 @@ def programs_of(ca_file: str = "", *, needs_sudo: bool = False) -> dict[str, str
 
 def _programs(found: Distribution, *, needs_sudo: bool) -> dict[str, str]:
     programs = {"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": found.unit or "UNIT", "process": found.process}
+    sudo = programs["sudo"] = "sudo " * needs_sudo
     if found.unit:
-        sudo = "sudo " * needs_sudo
         journal = f"{sudo}journalctl -u {found.unit}"
         programs |= {"systemctl": f"{sudo}systemctl", "log": journal + " {period}", "whole_log": journal}
     elif files := found.log_files.removesuffix("*"):
