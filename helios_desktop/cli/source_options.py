@@ -27,6 +27,7 @@ from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.sources.address import etcd_endpoints
 from helios_desktop.core.sources.address_parser import is_link
 from helios_desktop.core.sources.registry import source_of_scheme
+from helios_desktop.core.sources.source import Ask
 from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
@@ -70,15 +71,18 @@ class GivenSource:
             raise click.UsageError("--for works only with a live cluster; for a recording use --since and --until.")
 
     async def resolve(
-        self, saved_clusters: SavedClusters, secrets: Secrets, *, allows_anonymous: bool = False
+        self, saved_clusters: SavedClusters, secrets: Secrets, ask: Ask | None = None, *, allows_anonymous: bool = False
     ) -> ClusterConfig:
-        """Return the cluster, which is not the demo. A missing password is asked for. Raises `ResolveError`."""
+        """Return the cluster, which is not the demo. Raises `ResolveError`.
+
+        ask: asks for a missing password; by default at the terminal
+        """
         return await resolve_cluster(
             self.cluster,
             saved_clusters=saved_clusters,
             secrets=secrets,
             environment=self.environment,
-            prompt=prompt_at(sys.stdin, sys.stderr),
+            prompt=ask or prompt_at(sys.stdin, sys.stderr),
             allows_anonymous=allows_anonymous,
         )
 

@@ -24,7 +24,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.sources.source import Question
+from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.root import resolve_output
@@ -70,7 +70,7 @@ class StartOptions:
     """
 
     request: OpenRequest
-    resolve: Callable[[SavedClusters, Secrets], Awaitable[ClusterConfig]]
+    resolve: Callable[[SavedClusters, Secrets, Ask | None], Awaitable[ClusterConfig]]
     theme: str | None
     screenshot: Screenshot | None
 
@@ -227,7 +227,10 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
     if start.request.source.is_demo:
         problem = await host.start_demo()
     else:
-        problem = await host.connect(await start.resolve(host.saved_clusters, host.secrets), start.request.since_ns)
+        # The window covers the terminal, where a question would go unnoticed.
+        ask = None if start.screenshot else host.window.questions.ask
+        config = await start.resolve(host.saved_clusters, host.secrets, ask)
+        problem = await host.connect(config, start.request.since_ns)
     if problem is not None:
         host.window.say(problem)
 

@@ -26,7 +26,7 @@ class QuestionDialog(ModalDialog):
 
     def __init__(self, window: QWidget, cluster: str, question: Question) -> None:
         below = QApplication.activeModalWidget()
-        title = "SSH needs a password" if question.is_secret else "SSH needs a confirmation"
+        title = "Password needed" if question.is_secret else "SSH needs a confirmation"
         super().__init__(title, below if isinstance(below, ModalDialog) else window, _WIDTH_PX)
         if isinstance(below, ModalDialog):
             below.finished.connect(self._move_to_window)
@@ -91,11 +91,15 @@ class Questions:
         self._names[addresses] = config.name
         return self._asks.setdefault(addresses, partial(self._ask, addresses))
 
+    async def ask(self, question: Question) -> str | None:
+        """Return the answer to a question about a cluster that is not open yet; None if the user cancels."""
+        return await self._ask((), question)
+
     async def _ask(self, addresses: tuple[Address, ...], question: Question) -> str | None:
         async with self._turn:
             if not self._window.isVisible():
                 return None  # the program is about to exit
-            dialog = QuestionDialog(self._window, self._names[addresses], question)
+            dialog = QuestionDialog(self._window, self._names.get(addresses, question.host), question)
             QApplication.alert(self._window)
             try:
                 return dialog.answer if await show_dialog(dialog) == QDialog.DialogCode.Accepted else None

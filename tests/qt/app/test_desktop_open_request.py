@@ -1,5 +1,6 @@
 """What the first instance of the app opens when another start asks for it."""
 
+import asyncio
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -7,17 +8,19 @@ import pytest
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.qt.app.desktop import _open_request
+from helios_desktop.qt.app.desktop import StartOptions, _open, _open_request
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
 from helios_gateway.demo.demo_cluster import DemoOptions
@@ -101,3 +104,17 @@ def test_a_request_is_decoded_unchanged() -> None:
         SourceOptions(ca_file=Path("/ca.pem")), DemoOptions(seed=4), Path("/a.helios"), "helios://a:1"
     )
     assert OpenRequest.decode(request.encode()) == request
+
+
+async def test_missing_password_of_the_first_start_is_asked_in_the_window(
+    host: WindowHost, program: Program, until: Until
+) -> None:
+    source = GivenSource(SourceOptions(name="b"))
+    opening = asyncio.create_task(_open(StartOptions(request_for("b"), source.resolve, None, None), host))
+    await until(lambda: host.window.findChild(QuestionDialog) is not None)
+    dialog = host.window.findChild(QuestionDialog)
+    assert dialog is not None
+    dialog.secret.setText("typed")
+    dialog.accept_button.click()
+    await opening
+    assert [opened.config.credentials.password for opened in program.fleet.opened] == ["typed"]
