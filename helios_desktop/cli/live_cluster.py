@@ -273,9 +273,10 @@ class EventCounters:
             parts.append(f"{state.health.leader} is leader in term {state.health.term}")
         elif state.leaderships:
             parts.append(f"{state.leaderships[-1].leader} was leader in term {state.leaderships[-1].term}")
-        if state.outages:
-            longest = max(state.outages, key=lambda outage: outage.weight)
-            parts.append(longest.phrase + longest.among(len(state.outages)))
+        # The state also has those from before, if logs were read.
+        if outages := [one for one in state.outages if (one.ended_ns or now_ns) >= self._since_ns]:
+            longest = max(outages, key=lambda outage: outage.weight)
+            parts.append(longest.phrase + longest.among(len(outages)))
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):
             parts.append(f"{duration_text(without_data_ns)} without data")
         lines = ["helios-desktop: " + ", ".join(parts), *("  " + line for line in quality_lines(state))]

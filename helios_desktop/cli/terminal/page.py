@@ -21,6 +21,7 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
 RANGES: Final = ((600, "10 minutes"), (3600, "hour"), (60, "minute"), (300, "5 minutes"))
+_WIDE: Final = 100
 _TALL: Final = 30
 """From this height on, the headline has a margin."""
 _MIN_GRAPH_WIDTH: Final = 60
@@ -159,7 +160,8 @@ def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> 
     # The headline matters more than the name of the cluster.
     room = max(_MIN_NAME_WIDTH, inner - title.cell_length - label.cell_length - 2)
     cluster = line(label, left((moment.name, STRONG), min(cells.widest([moment.name]), room)))
-    status = ("Paused", "bold reverse") if is_paused else ("● Live" if moment.is_live else "No data", quiet)
+    live = "● Live" + ", not recorded here" * (width >= _WIDE)
+    status = ("Paused", "bold reverse") if is_paused else (live if moment.is_live else "No data", quiet)
     if moment.first_ns is not None:
         status = f"Until {date_text(moment.now_ns, None)}", quiet
     clock = line(status, (f"  {time_text(moment.now_ns, None, with_zone=is_tall)}", quiet))

@@ -75,7 +75,7 @@ class Entry:
     incident: Incident | None = None
     nodes: frozenset[str] = frozenset()
     is_lasting: bool = False
-    is_at_least: bool = False  # its end is unknown
+    is_at_least: bool = False  # its beginning or its end is unknown
     has_duration: bool = True
     span_ns: tuple[int, int] | None = None
     repeats: Sequence[int] = ()
@@ -159,7 +159,8 @@ def incident_entries(
             incident=incident if is_lasting else row.incident,
             nodes=frozenset(node for node in (*incident.nodes, incident.new_leader) if node),
             is_lasting=is_lasting,
-            is_at_least=row.incident.over_ns is None and not is_lasting,
+            is_at_least=not is_lasting
+            and (row.incident.over_ns is None or (incident.is_logged and not incident.is_begin_seen)),
             has_duration=(is_lasting and not incident.is_countdown) or has_duration(incident),
             span_ns=None if is_condition else (incident.since_ns - _SLACK_NS, end_ns),
         )

@@ -258,8 +258,10 @@ def _unanswered(
     own = past.timelines.get(peer)
     is_running = own is not None and _runs(own, since_ns, last_ns - PROBE_NS // 2)
     woke_ns = (own and own.log.next_written_ns(since_ns - PROBE_NS)) or 0
-    if is_running and woke_ns > max(since_ns, last_ns - PROBE_NS // 2):
+    if own is not None and is_running and woke_ns > max(since_ns, last_ns - PROBE_NS // 2):
         text = f"{name} did not respond to its peers and logged nothing, and then continued without a restart."
+        if silent_ns := own.log.last_written_ns(since_ns):
+            text += f" By the gap in its log, this lasted {duration_text(woke_ns - silent_ns)} at most."
         return _noticed_late(
             _loss("frozen", name, (since_ns, min(woke_ns, until_ns)), text, evidence, is_probable=True)
         )

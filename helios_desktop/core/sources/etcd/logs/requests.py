@@ -5,11 +5,13 @@ These lines show what the clients suffered, but rarely why. Without them, such a
 
 import re
 from collections.abc import Iterator, Sequence
+from datetime import UTC
 from itertools import chain
 from typing import Final
 
-from helios_desktop.core.model.formatting import count_text, duration_text
+from helios_desktop.core.model.formatting import count_text, date_time_text, duration_text
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedOutage, RaftStep
 from helios_desktop.core.sources.etcd.logs.identities import merge_spans
@@ -88,9 +90,16 @@ def request_remarks(members: Sequence[MemberLines]) -> Iterator[str]:
     longest_ns, name = max(waits, default=(0, ""))
     if longest_ns >= NS:
         yield f"The slowest request in the logs took {duration_text(longest_ns)}, on {name}."
-    if count := sum(line.count for member in members for line in _rejections(member)):
-        handshakes = count_text(count, "failed TLS handshake")
-        yield f"The logs show {handshakes}. Port probes cause these too, so act only if a client cannot connect."
+    if rejected := [(member.name, line) for member in members for line in _rejections(member)]:
+        handshakes = count_text(sum(line.count for _name, line in rejected), "failed TLS handshake")
+        names = names_text(sorted({name for name, _line in rejected}))
+        ends_ns = min(line.first_ns for _name, line in rejected), max(line.last_ns for _name, line in rejected)
+        first, last = (date_time_text(at_ns, UTC) for at_ns in ends_ns)
+        when = f"at {first}" if first == last else f"from {first} to {last}"
+        yield (
+            f"The logs show {handshakes} on {names}, {when} UTC. "
+            "Port probes and pauses of a member cause these too, so act only if a client cannot connect."
+        )
 
 
 def _waits(member: MemberLines) -> Iterator[LogLine]:

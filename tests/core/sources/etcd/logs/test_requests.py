@@ -78,6 +78,7 @@ def test_busy_cluster_has_only_remarks() -> None:
     slowest, handshakes = request_remarks([member(*lines)])
     assert "1.5" in slowest
     assert "898" in handshakes
+    assert " UTC. " in handshakes
 
 
 def test_cause_explains_the_requests_of_its_time() -> None:
