@@ -51,6 +51,7 @@ def test_cluster_without_qt_is_shown_in_the_terminal(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITHOUT_QT, "http://127.0.0.1:1", "--user", "ada"], {"DISPLAY": ":99"}, tmp_path)
     assert code == 2
     assert "no terminal to ask for" in err
+    assert "The window needs Qt" in err
 
 
 WITH_LIBRARIES = """

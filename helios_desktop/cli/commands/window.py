@@ -129,8 +129,8 @@ def open_window(
     if is_offscreen:
         os.environ["QT_QPA_PLATFORM"] = os.environ.get("QT_QPA_PLATFORM") or "offscreen"
     can_use_terminal = source.is_given and not is_offscreen
-    if find_spec("PySide6") is None and can_use_terminal:
-        # A server that is reached with `ssh -X` has a display, but often no Qt.
+    if (or_terminal or getattr(sys, "frozen", False)) and find_spec("PySide6") is None and can_use_terminal:
+        # `make demo` has said why, and the package for servers has no window, even if `ssh -X` gives it a display.
         return _show_in_terminal(source, for_s, since_ns)
     if problem := _why_no_window():
         if not can_use_terminal:

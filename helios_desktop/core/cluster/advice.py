@@ -68,6 +68,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     words = {
         name: value or ("the other members" if name == "peers" else "the cluster") for name, value in values.items()
     }
+    if values["host"] != node:  # all other views have only its name
+        words["host"] = f"{node} ({values['host']})"
     values["host"] = _host(state, node)  # a command cannot use the id instead
     arguments = {name: shlex.quote(value) for name, value in values.items() if _is_safe_argument(value)}
     capabilities = _best_capabilities(state, nodes)

@@ -138,7 +138,7 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
     if importance(main)[0]:
         title = "Data may have been lost" if incident.is_probable else _DATA_TITLES[incident.cause]
     elif incident.outage is not None:
-        title = _capitalised(incident.outage.phrase)
+        title = _capitalised(incident.outage.phrase) + incident.outage.among(len(summary.outages))
     elif any(one.incident.slow_s > _BRIEF_S for one in summary.incidents):
         title = "Writes were slow"
     elif all(one.incident.wrote for one in summary.incidents):

@@ -75,7 +75,9 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
         case PeerChange(event_type="added" | "removed"):
             return f"{subject} was {'added to' if body.event_type == 'added' else 'removed from'} the cluster", ""
         case NodeRestarted():
-            return f"{subject} restarted", f"after an uptime of {age_text(body.old_uptime_ns)}"
+            # The row has the time of the report that showed it.
+            earlier = f"{age_text(body.new_uptime_ns)} earlier, " * (body.new_uptime_ns >= 2 * NS)
+            return f"{subject} restarted", f"{earlier}after an uptime of {age_text(body.old_uptime_ns)}"
         case _:
             return None
 

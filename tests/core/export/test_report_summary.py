@@ -61,7 +61,7 @@ def test_longest_outage_is_the_title_and_has_one_duration_everywhere() -> None:
         incident("stopped", "node2", 400, 550, outage=long, was_leader=True, votes=Votes(1, 3, 2)),
     )
     title, reason = headline(found)
-    assert title == f"Writes were stopped for {long.text}"
+    assert title == f"Writes were stopped for {long.text} (longest of 2 interruptions)"
     assert reason == "There were 2 incidents. All are resolved."
     assert printed(found)[1].endswith(f"{long.text}.")
 

@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager, suppress
 
 from msgspec.structs import replace
 
+from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
     CheckStep,
@@ -18,7 +19,7 @@ from helios_desktop.core.sources.check_results import (
 from helios_desktop.core.sources.etcd.log_end import log_end_of, reason_in
 from helios_desktop.core.sources.etcd.log_watch import LAST_WEEK
 from helios_desktop.core.sources.etcd.ssh_route import SshRoute
-from helios_desktop.core.sources.failures import MEMBER, CallError, explain
+from helios_desktop.core.sources.failures import MEMBER, CallError, Failure, explain
 from helios_desktop.core.sources.source import Endpoint
 
 
@@ -43,7 +44,7 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         try:
             address = await route.locate()
         except CallError as error:
-            return await _with_reason(failed(error.failure, server=MEMBER), route)
+            return await _with_reason(error.failure, route)
         found, port = route.prepared_site().distribution, f"etcd listens on {address.host_and_port}"
         if found is not None:
             return ok(f"{found.name}: {port}. The key {found.key_file} stays on the node.", found.name)
@@ -58,12 +59,17 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         await route.close()
 
 
-async def _with_reason(verdict: Verdict, route: SshRoute) -> Verdict:
-    """Add why the member does not start, if its log shows that."""
+async def _with_reason(failure: Failure, route: SshRoute) -> Verdict:
+    """Return the failure, and why the member does not start if its log shows that."""
+    verdict = failed(failure, server=MEMBER)
     with suppress(CallError):
         log = await route.read_log(LAST_WEEK)
         if reason := reason_in(log_end_of(log.files, log.now_ns, "")):
             return replace(verdict, text=f"{verdict.text} {reason}", advice=WAY_OUT_ADVICE)
+        if failure.cause is Cause.REFUSED and (found := route.prepared_site().distribution) is not None:
+            text = f"{found.name} is installed, but its etcd does not seem to run. {verdict.text}"
+            advice = "Start it, or name another node, whose member shows what happened."
+            return replace(verdict, text=f"{text} No reason was found in a log.", advice=advice)
     return verdict
 
 
