@@ -207,7 +207,8 @@ async def test_renewed_certificate_keeps_open_sockets(
         after = await secure.serial_shown(host)
         assert after != before
         await socket.send_json({"type": "ping"})
-        assert (await socket.receive_json(timeout=60))["type"] == "pong"
+        while (await socket.receive_json(timeout=60))["type"] != "pong":
+            pass  # on a busy machine, periodic messages come first
 
 
 async def test_changed_certificate_is_loaded_without_a_signal(

@@ -49,7 +49,7 @@ async def test_slow_and_large_requests_are_rejected_counted_and_logged(
 async def test_every_request_header_on_a_connection_has_the_same_time_limit(
     serve: Serve, before: bytes, *, is_pipelined: bool
 ) -> None:
-    async with serve(limits=replace(SLOW, header_s=0.2)) as served:
+    async with serve(limits=replace(SLOW, header_s=0.2), is_logged_in=False) as served:
         port = served.gateway.ports["node1"].number
         idle_reader, idle = await asyncio.open_connection("127.0.0.1", port)
         idle.write(before or ASK.replace(b"close", b"keep-alive"))
