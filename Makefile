@@ -16,7 +16,7 @@ export HELIOS_ETCD HELIOS_NATS HELIOS_PROMETHEUS
 help:
 	@echo "make demo     open the app on a local demo cluster (without a display: in this terminal)"
 	@echo "make server   install both programs into .venv/bin without Qt, for a machine without a screen"
-	@echo "make test     run lint, types, import contracts and all tests; about ten minutes on two cores"
+	@echo "make test     run lint, types, import contracts and all tests; about a quarter of an hour on two cores"
 	@echo "make test-pythons  run all tests with the oldest and the newest supported Python"
 	@echo "make test-lowest   run all tests with the lowest versions of packages that pyproject.toml allows"
 	@echo "make etcd     download etcd from Debian; without it, the tests that watch a real etcd cluster are skipped"
@@ -32,7 +32,7 @@ help:
 	@echo "make hostile  attack a running gateway in every known way, about a minute"
 	@echo "make hostile-etcd  let a hostile etcd member attack a recorder, and measure what that costs; five minutes"
 	@echo "make soak     run the gateway under a constant load for an hour (HELIOS_SOAK_S), one line per minute"
-	@echo "make chaos    break etcd and its recorder at random; check the alerts (ARGS=--help), then 1 500 clients; over an hour"
+	@echo "make chaos    break etcd and its recorder at random; check the alerts (ARGS=--help), then 1 500 clients; twenty minutes"
 	@echo "make truth    count how often the monitor says something false about a cluster with random faults"
 	@echo "make lab      the same for real etcd members under faults; as root, about a quarter of an hour"
 	@echo "make layouts  rebuild the files and ports of each etcd distribution, and connect to it; about three minutes"
