@@ -36,7 +36,7 @@ from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, VisibleData
 from helios_desktop.qt.graphs.graph_painter import NAME_GAP_PX, GraphPainter, Look, Marker, paint_outages, spread
 from helios_desktop.qt.graphs.history import History, IncidentMark, Period, outage_bands, start_of
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
-from helios_desktop.qt.graphs.painting import draw_marker, draw_text, text_width
+from helios_desktop.qt.graphs.painting import draw_marker, draw_text
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.selection import GraphSelection
 from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
@@ -45,6 +45,7 @@ from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
+from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 AXIS_PX: Final = 20
@@ -227,7 +228,7 @@ class GraphCanvas(QWidget):
         if not self.view.has_graphs:
             return 0
         measures, names = self._measures, self.view.names
-        widest = max((text_width(names.of(name), measures.body) for name in self.view.state.members), default=0)
+        widest = max((measure_text(names.of(name), measures.body) for name in self.view.state.members), default=0)
         return min(max(measures.names, math.ceil(widest) + NAME_GAP_PX), measures.gutter)
 
     @property
@@ -480,7 +481,7 @@ class GraphCanvas(QWidget):
             painter.drawLine(QPointF(place, middle + radius), QPointF(round(x) + 0.5, _MARKS_PX))
             painter.drawEllipse(QPointF(place, middle), radius, radius)
             painter.setRenderHint(QPainter.RenderHint.Antialiasing, False)
-            draw_text(painter, place - text_width(str(number), px) / 2, middle, str(number), theme.text, px)
+            draw_text(painter, place - measure_text(str(number), px) / 2, middle, str(number), theme.text, px)
         painter.setBrush(Qt.BrushStyle.NoBrush)
 
     def _paint_lanes(self, painter: QPainter) -> None:
@@ -529,13 +530,13 @@ class GraphCanvas(QWidget):
         labels: list[tuple[float, str, QColor]] = []
         if self.range.selected is None and not view.is_replay:
             now = time_text(view.now_ns, view.times) if view.is_paused else "now"
-            labels.append((area.right() - text_width(now, px), now, theme.text))
+            labels.append((area.right() - measure_text(now, px), now, theme.text))
         ticks = time_ticks(scale.since_ns / NS, scale.until_ns / NS, scale.width_px, view.times, now_s)
         for at_s in ticks.at_s:
             text = tick_text(at_s, ticks.step_s, view.times, now_s)
-            labels.append((left + scale.x_of(round(at_s * NS)) - text_width(text, px) / 2, text, theme.text_tertiary))
+            labels.append((left + scale.x_of(round(at_s * NS)) - measure_text(text, px) / 2, text, theme.text_tertiary))
         for x, text, colour in labels:
-            place = QRectF(x, area.top(), text_width(text, px), area.height())
+            place = QRectF(x, area.top(), measure_text(text, px), area.height())
             is_inside = x >= left and place.right() <= area.right() + 1
             if is_inside and not any(place.adjusted(-4, 0, 4, 0).intersects(other) for other in covered):
                 draw_text(painter, x, middle, text, colour, px)
@@ -544,7 +545,7 @@ class GraphCanvas(QWidget):
     def _paint_flag(self, painter: QPainter, at_ns: int, fill: QColor, colour: QColor) -> QRectF:
         """Write a time on the axis, and return the area that it covers."""
         px, area, text = self._measures.axis, self.axis_area, time_text(at_ns, self.view.times)
-        width = text_width(text, px) + GAP_PX
+        width = measure_text(text, px) + GAP_PX
         left = min(max(float(self.gutter), self.gutter + self.scale.clip(at_ns) - width / 2), area.right() - width)
         flag = QRectF(left, area.top() + 1, width, area.height() - 2)
         painter.fillRect(flag, fill)

@@ -24,13 +24,12 @@ from helios_desktop.qt.graphs.painting import (
     draw_horizontal_line,
     draw_marker,
     draw_text,
-    fitted_name,
-    text_width,
 )
 from helios_desktop.qt.graphs.samples import FRESH_S, Array, Polyline, Span, extents, only, split_at, times_without_data
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.style.theme import Theme
+from helios_desktop.qt.widgets.painting import fit_name, measure_text
 
 NAME_GAP_PX: Final = 10
 _GAP_PX: Final = 10
@@ -150,7 +149,7 @@ class GraphPainter:
         avoid: Sequence[QRectF] = (),
     ) -> bool:
         """Add a label at the first free place: x, middle, and whether it ends at x. Return whether there was one."""
-        width = text_width(text, px)
+        width = measure_text(text, px)
         taken_at = cache(lambda left: self._taken(left, left + width, avoid))  # most places differ only in height
         for x, middle, is_right in places:
             if (taken := taken_at(left := x - width * is_right)) is None:
@@ -184,7 +183,7 @@ class GraphPainter:
         sentence = f"You turned off {name} at {time_text(span.since_ns, clock_style(look.times))}."
         button_px *= span.until_ns is None
         left, middle = area.left() + 2 * _GAP_PX, area.center().y()
-        end = left + text_width(sentence, px) + _GAP_PX
+        end = left + measure_text(sentence, px) + _GAP_PX
         if end + button_px <= area.right():
             self.labels.append(
                 Label(sentence, QRectF(left, middle - px, end - left, 2 * px), look.theme.text_secondary, px)
@@ -194,7 +193,7 @@ class GraphPainter:
             end = self.area.right() + _GAP_PX
             before = ((area.left() - _GAP_PX, y, True) for y in self._rows(px))
             inside = [(area.left() + _GAP_PX, middle, False)] * (
-                area.width() > text_width("Turned off", px) + 2 * _GAP_PX
+                area.width() > measure_text("Turned off", px) + 2 * _GAP_PX
             )
             if not self._place("Turned off", look.theme.text_secondary, px, inside):
                 self._place(sentence, look.theme.text_secondary, px, before)
@@ -211,7 +210,7 @@ class GraphPainter:
         areas = [area for _outage, area in bands]
         for outage, area in bands:
             others = [other for other in areas if other is not area]
-            width = text_width(outage.text, px) + 2 * _GAP_PX
+            width = measure_text(outage.text, px) + 2 * _GAP_PX
             inside = ((area.right() - _GAP_PX, y, True) for y in self._rows(px) if area.width() >= width)
             sides = [(area.left() - gap, True) for gap in (8, 24)] + [(area.right() + gap, False) for gap in (8, 24)]
             beside = ((x, y, is_right) for y in self._rows(px) for x, is_right in sides)
@@ -246,7 +245,7 @@ class GraphPainter:
             sides = ((area.right(), True), (area.left() + 8, False))
             places = ((x, self._threshold_y + dy, is_right) for dy in (-9, 10) for x, is_right in sides)
             self._place(f"{word} above {definition.quantity.tick(definition.high)}", colour, px, places)
-        is_cut = text_width(definition.title, self._look.measures.body) > self._title_room()
+        is_cut = measure_text(definition.title, self._look.measures.body) > self._title_room()
         words = (definition.title * is_cut, definition.caption, "Log scale" * graph.axis.is_log)
         corners = [(area.left() + 8, y, False) for y in (area.top() + 13, area.bottom() - 10)]
         corners += [(area.right() - 8, y, True) for _x, y, _is_right in corners]
@@ -326,7 +325,9 @@ class GraphPainter:
 
     def _title_room(self) -> float:
         measures = self._look.measures
-        return measures.gutter - _GAP_PX - (text_width(self._ticks()[0][1], measures.axis) + 4) * bool(self.graph.lines)
+        return (
+            measures.gutter - _GAP_PX - (measure_text(self._ticks()[0][1], measures.axis) + 4) * bool(self.graph.lines)
+        )
 
     def _paint_gutter(self, painter: QPainter) -> None:
         graph, area, theme, measures = self.graph, self.area, self._look.theme, self._look.measures
@@ -349,7 +350,7 @@ class GraphPainter:
         right = area.left() - _GAP_PX
         for share, text in self._ticks() if graph.lines else ():
             y = min(max(area.bottom() - share * area.height(), area.top() + 5), area.bottom() - 3)
-            left = right - text_width(text, measures.axis)
+            left = right - measure_text(text, measures.axis)
             if not any(abs(y - middle) < measures.body and left < end + 8 for middle, end in written):
                 draw_text(painter, right, y, text, theme.text_tertiary, measures.axis, is_right=True)
 
@@ -367,11 +368,11 @@ class GraphPainter:
         values = {name: graph.definition.value_text(value) for name, value in graph.current.items()}
         has_values = len(graph.lines) > 1 and (graph.data.studied is None or graph.reading.point is None)
         for name, value in values.items():
-            has_values &= text_width(look.names.of(name), px) + 6 + text_width(value, px) <= room
+            has_values &= measure_text(look.names.of(name), px) + 6 + measure_text(value, px) <= room
         wanted = [self._y(one.last[1]) for one in lines]
         for one, y in zip(lines, spread(wanted, step, self.area.top() + 4, self.area.bottom() - 4), strict=True):
             colour, style = self._pen_of(one)
-            name = fitted_name(look.names, one.line.name, px, room)
+            name = fit_name(look.names, one.line.name, px, room, QFont.Weight.Normal)
             width = draw_text(painter, left, y, name, colour if one.line.is_member else look.theme.text_secondary, px)
             if style is not Qt.PenStyle.SolidLine:
                 painter.setPen(QPen(colour, 1, style))
@@ -402,7 +403,7 @@ def paint_outages(painter: QPainter, look: Look, scale: TimeScale, area: QRectF)
             painter.fillRect(
                 QRectF(left, area.top(), max(_MIN_BAND_PX, right - left), area.height()), look.theme.no_leader
             )
-            width = text_width(outage.text, px)
+            width = measure_text(outage.text, px)
             x = left - width - 6 if left - width - 6 >= free_x else right + 6
             if free_x <= x <= area.right() - width:
                 draw_text(painter, x, area.bottom() - px / 2 - 1, outage.text, look.theme.critical_text, px)

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple, TypeVar
 import numpy as np
 from msgspec.structs import replace
 from PySide6.QtCore import QPointF, QRectF
-from PySide6.QtGui import QColor, QPainter
+from PySide6.QtGui import QColor, QFont, QPainter
 
 from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.health import LOST, ClusterHealth, MemberHealth, Reachability
@@ -33,13 +33,12 @@ from helios_desktop.qt.graphs.painting import (
     draw_hatch,
     draw_horizontal_line,
     draw_text,
-    fitted_name,
-    text_width,
 )
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme, role_word
+from helios_desktop.qt.widgets.painting import fit_name, measure_text
 from helios_desktop.qt.wording.event_text import incident_symbol
 from helios_desktop.qt.wording.leaders import leadership_text
 
@@ -201,7 +200,7 @@ class Lanes:
             symbol, colour = ("cross", theme.critical) if lane.is_lost else (symbol, colour)
             draw_symbol(painter, symbol, QPointF(8, middle), theme.text_tertiary if is_past else colour)
             left = 24
-        name = fitted_name(look.names, lane.node, px, look.measures.gutter - left - _GAP_PX)
+        name = fit_name(look.names, lane.node, px, look.measures.gutter - left - _GAP_PX, QFont.Weight.Normal)
         draw_text(painter, left, middle, name, theme.text_secondary, px)
 
     def tip(self, node: str | None, at_ns: int, times: TimeStyle) -> str:
@@ -341,7 +340,7 @@ def _draw_captions(painter: QPainter, px: int, captions: Sequence[Caption], widt
     taken: list[Span] = []
     for caption in sorted(captions, key=lambda one: (math.isfinite(one.right), one.left)):
         for text in caption.texts:
-            width, left = text_width(text, px), caption.left + _GAP_PX * bool(caption.left)
+            width, left = measure_text(text, px), caption.left + _GAP_PX * bool(caption.left)
             if math.isinf(caption.right):
                 left = min(left, width_px - width)
             if left + width <= caption.right and all(left > end or left + width < start for start, end in taken):

@@ -1,13 +1,11 @@
 """Lines, areas and texts on the time axis that stay sharp on every screen."""
 
 import math
-from functools import lru_cache
 from typing import Final
 
 from PySide6.QtCore import QLineF, QRectF, Qt
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen
 
-from helios_desktop.core.model.short_names import ShortNames
 from helios_desktop.qt.style.theme import ui_font
 
 _HATCH_PX: Final = 6
@@ -62,7 +60,8 @@ def draw_text(
     is_right: bool = False,
 ) -> float:
     """Draw text from `x` on, or up to `x` if `is_right`, shortened to `max_width`. Return its width."""
-    font, metrics = _font(px, weight)
+    font = ui_font(px, weight)
+    metrics = QFontMetricsF(font)
     width = metrics.horizontalAdvance(text)
     if width > max_width:
         text = metrics.elidedText(text, Qt.TextElideMode.ElideRight, max_width)
@@ -72,20 +71,3 @@ def draw_text(
     left = x - width if is_right else x
     painter.drawText(QRectF(left, middle - 2 * px, width + 2, 4 * px), Qt.AlignmentFlag.AlignVCenter, text)
     return width
-
-
-def fitted_name(names: ShortNames, name: str, px: int, width: float) -> str:
-    """Return the short name of a member, cut to this width."""
-    return names.fit(name, lambda text: text_width(text, px) <= width)
-
-
-@lru_cache(maxsize=1_024)
-def text_width(text: str, px: int) -> float:
-    """Return the width of a text."""
-    return _font(px, QFont.Weight.Normal)[1].horizontalAdvance(text)
-
-
-@lru_cache
-def _font(px: int, weight: QFont.Weight) -> tuple[QFont, QFontMetricsF]:
-    font = ui_font(px, weight)
-    return font, QFontMetricsF(font)

@@ -5,6 +5,7 @@ alone: it also has a symbol and a name.
 """
 
 from dataclasses import dataclass
+from functools import cache
 from importlib.resources import files
 from typing import Final, Literal, NamedTuple
 
@@ -246,6 +247,12 @@ def role_word(role: Role) -> str:
 
 def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont:
     """Return the proportional font with tabular digits, so that changing numbers do not jitter."""
+    return QFont(_shared_font(px, weight))
+
+
+@cache
+def _shared_font(px: int, weight: QFont.Weight) -> QFont:
+    """Qt looks up each new font in its database, but not a copy."""
     # Inter lacks ✕ and ◌, which the monospaced font has.
     font = QFont([UI_FAMILY, MONO_FAMILY])
     font.setPixelSize(px)

@@ -1,6 +1,7 @@
 """What painted widgets share: lines of text, labels, focus rings, simple graphs, and the environment of a cluster."""
 
 from collections.abc import Iterable, Sequence
+from functools import lru_cache
 from typing import Final
 
 from PySide6.QtCore import QPointF, QRectF, Qt
@@ -52,6 +53,7 @@ def draw_text(
     return at.x() + metrics.horizontalAdvance(shown)
 
 
+@lru_cache(maxsize=1_024)
 def measure_text(text: str, px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> float:
     """Return the width that `draw_text` needs."""
     return draw_text(None, QPointF(), text, QColor(), px, weight)
@@ -62,9 +64,9 @@ def fitting_size(text: str, width: float, *sizes_px: int, weight: QFont.Weight =
     return next((px for px in sizes_px if measure_text(text, px, weight) <= width), sizes_px[-1])
 
 
-def fit_name(names: ShortNames, name: str, px: int, width: float) -> str:
-    """Return the short name of a member, cut so that it fits into `width` in semibold."""
-    return names.fit(name, lambda text: measure_text(text, px, SEMIBOLD) <= width)
+def fit_name(names: ShortNames, name: str, px: int, width: float, weight: QFont.Weight = SEMIBOLD) -> str:
+    """Return the short name of a member, cut so that it fits into `width`."""
+    return names.fit(name, lambda text: measure_text(text, px, weight) <= width)
 
 
 def draw_text_before(painter: QPainter, at: QPointF, text: str, colour: QColor, px: int = BODY) -> float:
