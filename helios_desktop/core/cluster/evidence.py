@@ -7,11 +7,12 @@ from msgspec import Struct
 
 from helios_desktop.core.cluster.role_history import member_since_ns
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, ProvedCondition, Role
 from helios_desktop.core.model.timestamps import NS
 
 MEASUREMENT_VALID_NS: Final = 7 * NS // 2
+_STATUSES_UNTIL_FOUND: Final = 4
 
 
 class PeerContact(Struct, frozen=True, gc=False):
@@ -170,6 +171,20 @@ class Evidence:
                 is_lost = None  # there was no message yet
             yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation)
 
+    def is_connecting(self, node: str | None = None) -> bool:
+        """Return whether the first attempt to reach this member, or any, has not ended or not begun.
+
+        A login with SSH can take many seconds. Other members are tried after the second status of the first one.
+        """
+        observers = self.state.observers.values()
+        if not self.capabilities.is_own_process or any(
+            node is not None and one.node == node and not _is_first_attempt(one) for one in observers
+        ):
+            return False
+        if len(observers) > 1:
+            return any(map(_is_first_attempt, observers))
+        return all(len(one.report.statuses) < _STATUSES_UNTIL_FOUND and not one.report.timed_out for one in observers)
+
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether the cluster has no quorum without this many voters."""
         return len(self.voters) - voters < self.quorum
@@ -188,6 +203,11 @@ class Evidence:
         lost = sum(one is not None and one.is_lost is True and one.silent_ns > within_ns for one in contacts)
         unknown = sum(one is None or one.is_lost is None for one in contacts)
         return False if self.lacks_quorum_without(lost) else None if self.lacks_quorum_without(lost + unknown) else True
+
+
+def _is_first_attempt(observer: ObserverState) -> bool:
+    is_first = (observer.phase, observer.epoch) in {(Phase.CONNECTING, 0), (Phase.LIVE, 1)}
+    return is_first and observer.last_status_ns is None and observer.report.timed_out is None
 
 
 def quorum_of(voters: int) -> int:

@@ -186,7 +186,9 @@ def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, 
     if not unknown and facts.writes.writes is not Writes.UNKNOWN and not evidence.is_partial:
         return Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}"
     sentences = [leader, _PARTIAL_LIST] if evidence.is_partial else [leader]
-    if len(unknown) == 1 and unknown[0].reason is not None:
+    if unknown and all(evidence.is_connecting(one.id) for one in unknown):
+        sentences.append(f"Connecting to {members_text([one.id for one in unknown])}.")
+    elif len(unknown) == 1 and unknown[0].reason is not None:
         sentences.append(unknown[0].reason.text)
     elif unknown:
         sentences.append(f"The state of {members_text([one.id for one in unknown])} is unknown.")

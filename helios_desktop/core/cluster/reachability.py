@@ -262,6 +262,8 @@ def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> Mem
         return _member(node, Reachability.UNREACHABLE, "refuses connections", latest, since_ns=last_ns)
     if evidence.has_joined(node, evidence.cut_off_ns):
         return _member(node, Reachability.UNKNOWN, "was added. There is no report about it yet", None)
+    if evidence.is_connecting(node):
+        return _member(node, Reachability.UNKNOWN, "has not reported yet: the monitor is still connecting", None)
     return _member(node, Reachability.UNKNOWN, "does not report to the monitor, and no peer reports on it", None)
 
 

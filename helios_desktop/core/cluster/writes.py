@@ -26,7 +26,6 @@ from helios_desktop.core.cluster.round_trips import (
 from helios_desktop.core.cluster.state import MAX_SPANS, ObserverState, Rise, WriteHistory
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberStatus, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
@@ -40,7 +39,6 @@ _BUSY_GAP_NS: Final = 8 * NS // 5
 _SUSPICIOUS_NS: Final = 600 * NS
 """For this long after regular writes have ceased, a cluster is not called idle without proof that nothing waits."""
 _KEPT_RISES: Final = 9
-_STATUSES_UNTIL_FOUND: Final = 4
 _WARM_UP_NS: Final = 6 * NS
 """Within this time, a member that has metrics has reported them twice."""
 _REQUEST_TIMEOUT_NS: Final = 8 * NS
@@ -245,8 +243,10 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     if stopped is not None:
         return stopped
     unknown = WriteVerdict(blocked=blocked)
-    if leadership.exists is False or _is_warming_up(evidence) or _is_history_outdated(evidence, blocked):
+    if leadership.exists is False or not evidence.valid or _is_history_outdated(evidence, blocked):
         return unknown
+    if _is_warming_up(evidence):
+        return replace(unknown, text="The next reports will show whether writes work.")
     active = [node for node in evidence.valid if not members[node].is_lost and not evidence.has_no_leader(node)]
     claimants = [node for node, one in evidence.valid.items() if one.report.has_role(Role.LEADER)]
     leaders = [leadership.leader] if leadership.leader else claimants
@@ -298,23 +298,10 @@ def _judge_stopped(
     responding = {node for node in evidence.voters if node in evidence.valid or evidence.measurements(node)}
     if not is_quiet or not responding or not responding <= blocked.keys():
         return None
-    if is_proved or _is_still_connecting(evidence):
+    if is_proved or evidence.is_connecting():
         return stopped if is_proved else None
     text = "Writes are stopped, unless the other members have a quorum."
     return WriteVerdict(Writes.UNKNOWN, text, blocked, is_blocked_here=True)
-
-
-def _is_still_connecting(evidence: Evidence) -> bool:
-    """Return whether a member may be missing only because the first attempt to reach it has not ended, or not begun.
-
-    A login with SSH can take many seconds. Other members are tried after the second status of the first one.
-    """
-    observers = evidence.state.observers.values()
-    if not evidence.capabilities.is_own_process:
-        return False
-    if len(observers) == 1:
-        return all(len(one.report.statuses) < _STATUSES_UNTIL_FOUND and not one.report.timed_out for one in observers)
-    return any(one.phase is Phase.CONNECTING and not one.epoch for one in observers)
 
 
 def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool:
@@ -335,9 +322,10 @@ def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool
 
 def _is_warming_up(evidence: Evidence) -> bool:
     """Return whether the monitor has just connected, and what waits on the members is not known yet."""
-    if not evidence.capabilities.is_own_process or not evidence.valid:
-        return not evidence.valid
-    if all(len(evidence.measurements(node)) > 1 for node in evidence.valid):
+    if not evidence.capabilities.is_own_process:
+        return False
+    # A member that is connected next would begin the wait again, after a moment of "Healthy".
+    if all(len(evidence.measurements(node)) > 1 for node in evidence.valid) and not evidence.is_connecting():
         return False
     return evidence.now_ns - min(one.steady_ns or 0 for one in evidence.valid.values()) < evidence.paced(_WARM_UP_NS)
 

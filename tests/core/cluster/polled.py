@@ -81,13 +81,13 @@ class _Load:
 class PolledCluster(Scene):
     """Members called a, b and so on, at the addresses `a:1`, …. At first `a` leads, and all is calm."""
 
-    def __init__(self, size: int = 3, calm_s: int = 10) -> None:
+    def __init__(self, size: int = 3, calm_s: int = 10, *, connecting: str = "") -> None:
         super().__init__()
         self.members = {name: Member(name, number) for number, name in enumerate("abcde"[:size], 1)}
         self.load = _Load()
         self._seconds = 0
         for name in self.members:
-            self.connect(name)
+            self.connect(name, Phase.CONNECTING if name in connecting else Phase.LIVE)
         self.run(calm_s)
 
     def connect(
@@ -97,7 +97,7 @@ class PolledCluster(Scene):
         address = f"{name}:1"
         self.epochs[address] = self.epochs.get(address, 0) + (phase is Phase.LIVE)
         if name in self.members:
-            self.members[name].responds = phase is Phase.LIVE
+            self.members[name].responds = phase is Phase.LIVE or (phase, self.epochs[address]) == (Phase.CONNECTING, 0)
         change = ConnectionChange(phase, cause, source="etcd", tool=tool)
         self.see(connection_observation(address, self.epochs[address], self.now_ns, change))
 
@@ -121,7 +121,7 @@ class PolledCluster(Scene):
             self.now_ns += NS // 2
             self.load.index += self.load.per_second
             for member in self.members.values():
-                if member.responds:
+                if member.responds and self.epochs.get(f"{member.name}:1"):
                     self._respond_status(member)
                     if self._seconds % 2 == 0:
                         self.respond(member.name, METRICS, msgspec.to_builtins(self._scrape(member)))

@@ -1,7 +1,12 @@
 """Whether writes work: a verdict of its own, which a leader alone does not prove."""
 
+from itertools import groupby
+
+import pytest
+
 from helios_desktop.core.cluster.health import Health, Writes
-from helios_desktop.core.model.observation import STATUS_PERIOD_S
+from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.reporting import report, watched
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene
 
@@ -69,3 +74,25 @@ def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum(
         scene.wait(STATUS_PERIOD_S)
     assert (scene.state.health.writes, scene.state.health.level) == (Writes.UNKNOWN, Health.CRITICAL)
     assert not any(outage.is_proved for outage in scene.state.outages)
+
+
+@pytest.mark.parametrize("login_s", range(1, 9))
+def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int) -> None:
+    cluster, levels = PolledCluster(calm_s=0, connecting="bc"), []
+    for second in range(15):
+        if second == login_s:
+            cluster.connect("b")
+            cluster.connect("c")
+        cluster.run(1)
+        levels.append(cluster.state.health.level)
+    assert [level for level, _same in groupby(levels)] == [Health.UNKNOWN, Health.HEALTHY]
+
+
+def test_start_says_what_the_monitor_is_waiting_for() -> None:
+    cluster = PolledCluster(calm_s=1, connecting="bc")
+    waiting = "The next reports will show whether writes work."
+    assert cluster.state.health.detail == f"a is leader. Connecting to b and c. {waiting}"
+    for name in "bc":
+        cluster.connect(name, Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(1)
+    assert "onnecting" not in cluster.state.health.detail
