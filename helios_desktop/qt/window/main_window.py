@@ -401,6 +401,8 @@ class MainWindow(QMainWindow):
                 self.incidents.leave_past()  # a key that is pressed so often must not close a file
         elif event.key() == Qt.Key.Key_Escape and not self.panels.side.isHidden():
             self.panels.side.close_page()
+        elif event.key() == Qt.Key.Key_Escape and opened_recording(self._shown, self._live) is None:
+            self.go_live()
         else:
             super().keyPressEvent(event)
 

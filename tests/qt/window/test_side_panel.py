@@ -122,6 +122,15 @@ async def test_escape_closes_the_panel_wherever_the_focus_is(window: MainWindow)
     assert window.panels.side.isHidden()
 
 
+async def test_escape_ends_a_pause_after_it_has_closed_the_panel(window: MainWindow) -> None:
+    window.pause()
+    window.panels.show_why()
+    QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
+    assert (window.panels.side.isHidden(), window.view.is_paused) == (True, True)
+    QTest.keyClick(window.panels.timeline.incident_list, Qt.Key.Key_Escape)
+    assert not window.view.is_paused
+
+
 async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: MainWindow, until: Until) -> None:
     panels = window.panels
     window.resize(640, 480)
