@@ -28,7 +28,7 @@ MONITOR: Final = ""
 """The `observer` of ticks, which come from the monitor itself."""
 _NOT_QUOTED: Final = frozenset({"level", "ts", "msg", "local-member-id"})
 _MEMBER_ID: Final = re.compile(r"\b[0-9a-f]{8,16}\b")
-_MAX_QUOTE: Final = 160
+_MAX_QUOTE: Final = 240
 
 
 class Kind(StrEnum):

@@ -97,7 +97,10 @@ def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault
             continue
         until_ns, pause = entry.at_ns, duration_text(late_ns)
         if (log.next_written_ns(since_ns + NS) or 0) >= entry.at_ns - NS:
-            text = f"{log.name} sent no heartbeat and logged nothing for {pause}."
+            text = (
+                f"{log.name} sent no heartbeat and logged nothing for {pause}. "
+                "etcd blames the disk for any such delay, but it logged no slow fsync."
+            )
             yield _loss("frozen", log.name, (since_ns, until_ns), text, [entry], is_probable=is_probable)
         elif late_ns >= _HUNG_NS:
             text = (

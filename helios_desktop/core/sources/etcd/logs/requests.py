@@ -90,16 +90,22 @@ def request_remarks(members: Sequence[MemberLines]) -> Iterator[str]:
     longest_ns, name = max(waits, default=(0, ""))
     if longest_ns >= NS:
         yield f"The slowest request in the logs took {duration_text(longest_ns)}, on {name}."
-    if rejected := [(member.name, line) for member in members for line in _rejections(member)]:
-        handshakes = count_text(sum(line.count for _name, line in rejected), "failed TLS handshake")
-        names = names_text(sorted({name for name, _line in rejected}))
-        ends_ns = min(line.first_ns for _name, line in rejected), max(line.last_ns for _name, line in rejected)
-        first, last = (date_time_text(at_ns, UTC) for at_ns in ends_ns)
+    if rejected := {member.name: lines for member in members if (lines := _rejections(member))}:
+        # A range from the first to the last one would suggest a fault that lasted so long.
+        most = max(chain.from_iterable(in_bursts(lines, _AGAIN_NS) for lines in rejected.values()), key=_count)
+        first, last = (date_time_text(at_ns, UTC) for at_ns in (most[0].first_ns, most[-1].last_ns))
         when = f"at {first}" if first == last else f"from {first} to {last}"
+        count = sum(map(_count, rejected.values()))
+        part = f"{_count(most)} of them " * (_count(most) < count)
         yield (
-            f"The logs show {handshakes} on {names}, {when} UTC. "
-            "Port probes and pauses of a member cause these too, so act only if a client cannot connect."
+            f"The logs show {count_text(count, 'failed TLS handshake')} on {names_text(sorted(rejected))}, "
+            f"{part}{when} UTC. Port probes and pauses of a member cause these too, "
+            "so act only if a client cannot connect."
         )
+
+
+def _count(lines: Lines) -> int:
+    return sum(line.count for line in lines)
 
 
 def _waits(member: MemberLines) -> Iterator[LogLine]:
@@ -161,10 +167,10 @@ def _failed_handshakes(member: MemberLines) -> Iterator[LoggedFault]:
         burst
         for burst in in_bursts(closed, _CHECK_PERIOD_NS)
         if not any(0 <= burst[0].first_ns - line.first_ns <= _CHECK_PERIOD_NS for line in starts)
-        and sum(line.count for line in burst) * NS >= burst[-1].last_ns - burst[0].first_ns >= _LASTING_NS
+        and _count(burst) * NS >= burst[-1].last_ns - burst[0].first_ns >= _LASTING_NS
     ]
     for burst in (*in_bursts(explicit, 3 * _CHECK_PERIOD_NS), *sudden):
-        if (count := sum(line.count for line in burst)) >= _MANY_HANDSHAKES:
+        if (count := _count(burst)) >= _MANY_HANDSHAKES:
             error = str(burst[0].fields.get("error"))[:100].replace("{", "(").replace("}", ")")
             text = f"{count_text(count, 'TLS handshake')} with {member.name} fail. Its log says: “{error}”."
             yield member.fault("failed_handshakes", burst, text, pause_ns=_CHECK_PERIOD_NS // 2)

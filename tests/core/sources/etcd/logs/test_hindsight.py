@@ -156,6 +156,13 @@ def test_without_pre_votes_a_member_that_returns_forces_an_election() -> None:
     assert contains(history.outages[0].began_ns, "09:34:35.74")
 
 
+def test_a_freeze_says_what_limits_it_and_why_it_is_not_the_disk() -> None:
+    follower = whole_history("killed-leader-then-paused-follower").faults[-1]
+    assert follower.text.endswith("By the gap in its log, this lasted 26.3\xa0s at most.")
+    (leader,) = whole_history("paused-leader").faults
+    assert leader.text.endswith("it logged no slow fsync.")
+
+
 def test_a_freeze_during_a_sync_is_no_slow_disk() -> None:
     files = dict(real_lines("paused-leader"))
     woke = next(index for index, line in enumerate(files["n1.log"]) if b"T09:16:09" in line)

@@ -1,5 +1,6 @@
 """Requests that wait or fail are a fault of their own, unless another one explains them."""
 
+import re
 from collections.abc import Sequence
 
 import pytest
@@ -79,6 +80,11 @@ def test_busy_cluster_has_only_remarks() -> None:
     assert "1.5" in slowest
     assert "898" in handshakes
     assert " UTC. " in handshakes
+
+
+def test_handshakes_have_the_time_at_which_most_of_them_failed() -> None:
+    (remark,) = request_remarks([member(rejected(1), *(rejected(200 + number / 10) for number in range(5)))])
+    assert re.match(r"The logs show 6 failed TLS handshakes on a, 5 of them at \S+ \S+:16:40 UTC", remark)
 
 
 def test_cause_explains_the_requests_of_its_time() -> None:
