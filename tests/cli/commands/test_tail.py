@@ -12,8 +12,10 @@ from msgspec.structs import replace
 
 from helios_desktop.cli.commands.tail import TailOptions, tail
 from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.live_cluster import EventCounters
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -50,6 +52,14 @@ async def test_summary_names_the_last_leader_if_the_connection_is_lost(out: Outp
     await run(monitor_of(phase(Phase.LIVE), STATUS, lost, *later), out, err)
     assert "node1 was leader in term 5" in err.getvalue()
     assert "is leader" not in err.getvalue()
+
+
+@pytest.mark.parametrize("ended_s", [-60, 1])
+def test_summary_leaves_out_an_outage_that_ended_before_the_command(ended_s: int) -> None:
+    monitor, began_ns = monitor_of(), START_NS - 90 * NS
+    outage = Outage((began_ns, began_ns), START_NS + ended_s * NS, START_NS + ended_s * NS)
+    monitor._projection.state = replace(monitor.state, outages=(outage,))
+    assert ("writes were stopped" in EventCounters(monitor).summary()) is (ended_s > 0)
 
 
 async def test_tail_says_once_that_it_leaves_out_periodic_messages(out: OutputStream, err: OutputStream) -> None:

@@ -63,6 +63,7 @@ async def test_pause_freezes_the_view_and_says_so() -> None:
     monitor = PlayedMonitor(captured("leader_killed", 5))
     view = view_of(monitor)
     async with view.run_test(size=(120, 35)) as pilot:
+        assert "● Live, not recorded here" in shown(view)
         await pilot.press("p")
         paused = shown(view)
         assert ("Paused" in paused, "● Live" in paused) == (True, False)

@@ -53,6 +53,12 @@ def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() ->
     assert "--endpoints=10.0.0.2:2379 " in steps_for("starved", ["b"], state)[-1].command
 
 
+def test_machine_is_named_by_its_member_too() -> None:
+    state = PolledCluster(calm_s=1).state
+    state = replace(state, members={"b": replace(state.members["b"], address="10.0.0.2:2379")})
+    assert "Check whether b (10.0.0.2) responds," in [step.what for step in steps_for("frozen", ["b"], state)]
+
+
 def test_etcdctl_has_the_certificates_and_the_address_of_a_member_that_responds() -> None:
     cluster = PolledCluster(calm_s=1)
     for name in "abc":

@@ -75,6 +75,7 @@ async def test_confirmed_difference_lasts_until_that_member_has_the_same_data() 
     said = await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(7, 1)])
     assert said.index("Back up") < said.index("replace c")
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[None])
+    assert [(one.cause, *one.nodes) for one in cluster.state.open_incidents] == [("data_differs", "c")]
     before = cluster.state.health.level
     await compare(cluster, a=[(5, 1)], b=[(5, 1)], c=[(5, 1)])
     assert (before, cluster.state.health.level) == (Health.CRITICAL, Health.HEALTHY)
@@ -85,6 +86,7 @@ async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_b
     assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
     assert cluster.state.health.headline == "Data differs between members"
     assert cluster.texts == ["data differs between members"]
+    assert [one.detail for one in cluster.state.open_incidents] == ["a / b at revision 10"]
     cluster.fail("b:1", Cause.TIMEOUT)
     cluster.connect("b:1")
     cluster.run(10)

@@ -41,6 +41,7 @@ from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text, sentence_of_incident
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.wording.change_text import change_text
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks
@@ -443,3 +444,9 @@ def test_the_duration_stops_when_an_incident_seems_to_be_over_so_that_it_does_no
     incident = Incident(subject="a", cause="stopped", since_ns=50 * NS, back_ns=70 * NS, phrases=("", ""))
     entry = Entry(("incident", 1), 50 * NS, None, "a was stopped.", incident=incident, is_lasting=True)
     assert entry_duration_text(entry, 77 * NS).split() == ["20", "s"]
+
+
+@pytest.mark.parametrize(("uptime_s", "earlier"), [(1, ""), (7, "7\xa0s earlier, ")])
+def test_restart_that_was_noticed_late_says_how_much_earlier_it_was(uptime_s: int, earlier: str) -> None:
+    restart = event(50, "node_restarted", NodeRestarted("node1", 20 * NS, uptime_s * NS))
+    assert change_text(restart, "node1") == ("node1 restarted", f"{earlier}after an uptime of 20\xa0s")

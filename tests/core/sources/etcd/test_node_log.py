@@ -1,6 +1,7 @@
 """The script that reads the log on a member's machine."""
 
 import gzip
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -46,6 +47,22 @@ async def test_name_of_a_file_is_no_command(pod: Path, monkeypatch: pytest.Monke
     (pod / "$(touch${IFS}ran);`touch${IFS}ran`.log").write_text(ago(0, "odd"))
     assert await errors(LogRequest(3600, 10_000)) == {"odd"}
     assert not (pod / "ran").exists()
+
+
+def test_journal_gives_its_time_to_a_line_of_etcd_3_4(pod: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    journalctl = pod / "journalctl"
+    journalctl.write_text(
+        """#!/bin/sh
+case "$*" in *short-iso*) printf '%s cp1 etcd[1]: ' "$(date +%FT%T%z)";; esac
+echo peer ab became active
+"""
+    )
+    journalctl.chmod(0o755)
+    monkeypatch.setenv("PATH", str(pod), prepend=":")
+    request = LogRequest(3600, 10_000)
+    output = subprocess.check_output(["sh", "-c", SCRIPT, "sh", *request.arguments])
+    (file,) = parse_output([output], request).files
+    assert len(file.lines) == 1
 
 
 @pytest.mark.parametrize("output", [b"", b"Welcome", b"9" * 5000, b"1\n==> \xff <==\n{"])

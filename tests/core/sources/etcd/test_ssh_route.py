@@ -286,6 +286,14 @@ async def test_check_tells_ssh_from_sudo_from_etcd(laptop: Laptop) -> None:
         assert part in text
 
 
+async def test_check_of_a_stopped_member_does_not_blame_the_port(laptop: Laptop) -> None:
+    install(laptop.add_node("cp1"))
+    async with serving() as member:
+        address = f"ssh://cp1/127.0.0.1:{member.port}"
+    (text,) = [text for _step, outcome, text in await results_of(address, User()) if outcome == "failed"]
+    assert "is installed, but its etcd does not seem to run" in text
+
+
 async def test_check_logs_in_once_per_node_and_asks_once(laptop: Laptop) -> None:
     nodes = [install(laptop.add_node(name)) for name in ("cp1", "cp2")]
     for node in nodes:
