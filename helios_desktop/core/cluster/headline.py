@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.rules.open_files import limit_text
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.sentences import members_text, plural
@@ -155,6 +156,8 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
         return ""
     if observer.cause is Cause.NO_RESPONSE:
         return f"{node} does not respond to Helios Desktop. It may be starting, or at its limit of open files."
+    if observer.phase is Phase.LIVE and observer.last_status_ns is not None and node not in evidence.valid:
+        return f"{node} has not responded for {age_text(evidence.now_ns - observer.last_status_ns)}."
     is_first = observer.phase is Phase.CONNECTING and not observer.epoch
     is_due = is_first and evidence.now_ns - (observer.since_ns or 0) < _FIRST_STATUS_NS
     return f"Waiting for the first status of {node}." * is_due

@@ -96,3 +96,12 @@ def test_start_says_what_the_monitor_is_waiting_for() -> None:
         cluster.connect(name, Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(1)
     assert "onnecting" not in cluster.state.health.detail
+
+
+def test_cluster_is_not_healthy_while_a_status_is_overdue() -> None:
+    cluster = PolledCluster()
+    del cluster.epochs["c:1"]  # only its peers still get its messages
+    cluster.run(3)
+    health = cluster.state.health
+    assert health.level is Health.UNKNOWN
+    assert "c has not responded for 3" in health.detail
