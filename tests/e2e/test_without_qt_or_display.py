@@ -173,7 +173,8 @@ def test_screenshot_needs_no_display(tmp_path: Path) -> None:
     assert (int.from_bytes(header[:4]), int.from_bytes(header[4:])) == (1000, 700)
 
 
-PRINT_FONTS = """
+PRINT_HEADLINE_AND_FONTS = """
+import sys
 from PySide6.QtCore import QTimer
 from PySide6.QtWidgets import QWidget
 from helios_desktop.qt.app import desktop
@@ -185,17 +186,24 @@ def print_fonts(window):
     window.close()
 
 def opened(window):
+    print(window.start_page.headline[0])
     QTimer.singleShot(200, lambda: print_fonts(window))
 
 desktop.run = partial(desktop.run, opened=opened)
-main([])
+main(sys.argv[1:])
 """
 
 
 @needs_qt
 def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
-    code, out, _ = run(["-c", PRINT_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
-    assert (code, out) == (0, "['Inter']\n")
+    code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
+    assert (code, out) == (0, "Watch a Raft cluster\n['Inter']\n")
+
+
+@needs_qt
+def test_first_picture_of_the_demo_does_not_ask_to_start_it(tmp_path: Path) -> None:
+    code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS, "--demo"], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
+    assert (code, out.splitlines()[0]) == (0, "Starting the demo…")
 
 
 @needs_qt

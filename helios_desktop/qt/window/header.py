@@ -18,7 +18,7 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.cluster_source import environment_of, opened_recording
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of, opened_recording
 from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.alerts.bell import AlertBell
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
@@ -140,6 +140,11 @@ class Header(QWidget):
         return self._view.is_replay or self._view.is_past_incident
 
     @property
+    def _own_live(self) -> ClusterSource | None:
+        """The live cluster whose past is shown. An opened recording can be of another one."""
+        return None if opened_recording(self._view.source, self._view.live) else self._view.live
+
+    @property
     def _close_text(self) -> str:
         return "Close logs" if self._view.state.has_hindsight else "Close recording"
 
@@ -190,7 +195,7 @@ class Header(QWidget):
             # In a small window, the health of the live cluster needs the room of the date.
             has_date = self.width() >= _DATE_FROM_PX
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
-            live = view.live
+            live = self._own_live
             now = "" if live is None else assess(live.state, live.now_ns()).headline
             self.live.show_parts(f"Live: {view.names.shorten(now)}" if now else "", "")
             self.pause.show_parts(self._close_text if live is None else "Go live", "")
@@ -225,13 +230,12 @@ class Header(QWidget):
 
     def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:
         view = self._view
-        # An opened recording can be of another cluster than the live one.
-        live = None if opened_recording(view.source, view.live) else view.live
+        live = self._own_live
         where = "in the logs" if view.state.has_hindsight else "in a recording"
         when = where if live is None else _ago_text(live.now_ns() - story.span_ns[1])
         self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
         self.live.show_parts("" if live is None else f"Now: {assess(live.state, live.now_ns()).level.value}", "")
-        self.pause.show_parts(self._close_text if view.live is None else "Go live", "", "" if live is None else "Esc")
+        self.pause.show_parts(self._close_text if live is None else "Go live", "", "" if live is None else "Esc")
         self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:

@@ -77,6 +77,8 @@ class StartPage(QWidget):
         self._journal_of = journal_of
         self._listed: tuple[object, ...] = ()
         self.is_demo_starting = False
+        self.expects_demo = False
+        """The command line asks for the demo, whose code is only loaded after the first paint."""
         self.settings = FlatButton("Settings", "settings")
         self.search = FlatButton("Search", "search", "Ctrl K")
         self.connect_all = FlatButton("Connect to all")
@@ -113,7 +115,7 @@ class StartPage(QWidget):
     @property
     def headline(self) -> tuple[str, str]:
         """The headline, and the sentence below it."""
-        if self.is_demo_starting:
+        if self.is_demo_starting or self.expects_demo:
             return "Starting the demo…", "Simulating its first ten minutes."
         if self.saved_clusters:
             return "Saved clusters", "You are not connected. Each cluster shows its last known state."

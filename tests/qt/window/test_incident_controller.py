@@ -188,6 +188,7 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     await visit(window, incident, until)
     header, story = window.panels.header, window.view.story
     assert (header.time.text(), header.live.text()) == ("Past incident in a recording", "")
+    assert header.pause.text() == "Close recording", "the live cluster is another one"
     assert story is not None
     assert "Resolved" not in story.period
     assert story.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
