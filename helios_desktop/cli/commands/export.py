@@ -81,20 +81,20 @@ export_options: Final = shared.combined(
     "--format",
     "file_format",
     type=click.Choice([kind.value for kind in Format]),
-    default=Format.EVENTS.value,
-    help="events (JSON Lines, the default), csv, log (plain lines, as the Go client logs them), or frames (the "
-    "received messages, unchanged, including periodic ones).",
+    help="events (JSON Lines), csv, log (plain lines, as the Go client logs them), or frames (the received messages, "
+    "unchanged, including periodic ones). By default csv or log if the file name ends so, otherwise events.",
 )
 @shared.periodic
 @export_options
 @source_argument
 async def command(
-    *, source: GivenSource, file_format: str, since: Instant | None, until: Instant | None, **values: Any
+    *, source: GivenSource, file_format: str | None, since: Instant | None, until: Instant | None, **values: Any
 ) -> int:
     """Export the events of a recording or a cluster to a file."""
     options = ExportOptions(bounds=TimeRange(since, until), **values)
+    by_name = next((kind for kind in Format if kind.suffix == options.path.suffix.lower()), Format.EVENTS)
     async with open_source(source, options) as opened:
-        return await export(opened, options, Format(file_format), now_ns=make_clock(), err=sys.stderr)
+        return await export(opened, options, Format(file_format or by_name), now_ns=make_clock(), err=sys.stderr)
 
 
 def open_source(source: GivenSource, options: ExportOptions) -> AbstractAsyncContextManager[Path | LiveCluster]:

@@ -34,6 +34,8 @@ _VALUE_WIDTH: Final = 10
 _PERIOD_SAMPLES: Final = 8
 _HEADROOM: Final = 4 / 3
 """Keeps the graphs of the members apart."""
+_MIN_TOP_MS: Final = 10
+"""So that a good latency does not fill its graph."""
 _LOG_RATIO: Final = 20
 """The scale is logarithmic if the peak is this many times the median."""
 _TICK_STEPS_S: Final = (10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400)
@@ -187,7 +189,8 @@ def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array]
     values = values[values > 0]
     peak = max(float(values.max(initial=0)), 100 if unit == "%" else 0) or 1
     if unit != "ms" or not len(values) or peak <= _LOG_RATIO * (median := float(np.median(values))):
-        return lambda plotted: plotted / (peak if unit == "%" else _HEADROOM * peak), False
+        top = peak if unit == "%" else max(_HEADROOM * peak, _MIN_TOP_MS if unit == "ms" else 0)
+        return lambda plotted: plotted / top, False
     floor = median / 2
     return lambda plotted: np.log(np.maximum(plotted, floor) / floor) / math.log(peak / floor), True
 

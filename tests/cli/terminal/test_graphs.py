@@ -2,7 +2,7 @@
 
 import numpy as np
 
-from helios_desktop.cli.terminal.graphs import TimeAxis, trace
+from helios_desktop.cli.terminal.graphs import TimeAxis, _scale, trace
 from helios_desktop.core.cluster.series import Series
 
 AXIS = TimeAxis(now_s=99, step_s=10, columns=10)
@@ -30,3 +30,9 @@ def test_gap_and_the_time_after_the_last_sample_are_empty() -> None:
 def test_samples_after_a_pause_are_ignored() -> None:
     found = trace(series_of({95: 1, 100: 50}), AXIS)
     assert (found.now, found.peak) == (1, 1)
+
+
+def test_good_latency_does_not_fill_its_graph() -> None:
+    good = trace(series_of(dict.fromkeys(range(100), 1.0)), AXIS)
+    scale, is_log = _scale([good], "ms")
+    assert (scale(good.values).max(), is_log) == (0.1, False)
