@@ -44,8 +44,10 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
 1. Processor time of the server per delivered message, compared with aiohttp's `send_str`.
 2. A burst to many clients; deliveries to the others while one client never reads.
 3. The window under load for ten seconds, with all panels visible and everything recorded.
-4. The second start, compared with an empty PySide6 and pyqtgraph window.
-5. A window that shows and records three healthy nodes, for 30 s in its first minute.
+4. The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it simulates and
+   records its first ten minutes, which is about half of the time.
+5. A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it
+   draws each second, and costs over twice as much.
 6. Eight hours of the demo at 50×: growth of allocated memory in the last two.
 7. A recorded week of three etcd members, compared with a start of the window without a recording.
 8. The journal of three calm nodes: two virtual hours, scaled to a day.

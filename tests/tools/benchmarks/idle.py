@@ -16,7 +16,8 @@ from typing import Final
 from tests.tools.benchmarks.figure import Figure
 
 SECONDS: Final = 30
-SETTLED_S: Final = 15
+SETTLED_S: Final = 70
+"""In its first minute, the window counts the seconds for which the cluster has been healthy, and draws each."""
 SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "logicalDpi": 96, "dpr": 1}
 
 WINDOW: Final = """
