@@ -46,6 +46,8 @@ _AGAIN_NS: Final = 60 * NS
 """What comes back within this time is one fault."""
 _ELECTION_NS: Final = 5 * NS
 _MANY_HANDSHAKES: Final = 10
+_RETRY_NS: Final = 5 * NS
+"""Clients that cannot connect try again within this time, at least at first."""
 _CHECK_PERIOD_NS: Final = 20 * NS
 """A load balancer checks a port at least this often."""
 
@@ -99,7 +101,7 @@ def request_remarks(members: Sequence[MemberLines]) -> Iterator[str]:
         part = f"{_count(most)} of them " * (_count(most) < count)
         yield (
             f"The logs show {count_text(count, 'failed TLS handshake')} on {names_text(sorted(rejected))}, "
-            f"{part}{when} UTC. Port probes and pauses of a member cause these too, "
+            f"{part}{when} UTC. kube-apiserver, port probes and pauses of a member cause these too, "
             "so act only if a client cannot connect."
         )
 
@@ -167,7 +169,9 @@ def _failed_handshakes(member: MemberLines) -> Iterator[LoggedFault]:
         burst
         for burst in in_bursts(closed, _CHECK_PERIOD_NS)
         if not any(0 <= burst[0].first_ns - line.first_ns <= _CHECK_PERIOD_NS for line in starts)
-        and _count(burst) * NS >= burst[-1].last_ns - burst[0].first_ns >= _LASTING_NS
+        and _count(burst) * NS >= burst[-1].last_ns - burst[0].first_ns
+        # kube-apiserver closes about 60 connections in the first seconds after its start, and later single ones.
+        and any(part[-1].last_ns - part[0].first_ns >= _LASTING_NS for part in in_bursts(burst, _RETRY_NS))
     ]
     for burst in (*in_bursts(explicit, 3 * _CHECK_PERIOD_NS), *sudden):
         if (count := _count(burst)) >= _MANY_HANDSHAKES:

@@ -9,6 +9,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedOutage, RaftStep
 from helios_desktop.core.sources.etcd.logs.requests import request_faults, request_remarks
+from tests.core.sources.etcd.logs.real_logs import histories_of, real_lines
 from tests.core.sources.etcd.logs.said import ZERO_NS, member, said, seconds, start
 
 Line = tuple[float, str]
@@ -80,6 +81,12 @@ def test_busy_cluster_has_only_remarks() -> None:
     assert "1.5" in slowest
     assert "898" in handshakes
     assert " UTC. " in handshakes
+
+
+def test_starts_of_a_real_kube_apiserver_are_no_fault() -> None:
+    """It was started four times, and closed about 60 connections each time. etcd was killed once."""
+    (history,) = histories_of(real_lines("kube-apiserver-restarts"))
+    assert [fault.cause for fault in history.faults] == ["stopped"]
 
 
 def test_handshakes_have_the_time_at_which_most_of_them_failed() -> None:
