@@ -85,6 +85,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     logins = _Logins(own, _peer_login(state, nodes, capabilities), members)
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
     words["pl"] = "s" * (len(nodes) > 1)
+    is_embedded = capabilities.programs.get("process", "etcd") != "etcd"
+    words["same_process"] = " The API server of this node is in the same process, and restarts too." * is_embedded
     found = _templates(rule, incident, state.health.votes, is_over=over_ns is not None)
     if over_ns is None and incident.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())

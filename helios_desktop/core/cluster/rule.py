@@ -39,7 +39,7 @@ class Step(NamedTuple):
     """One step of advice. It must be safe even if the diagnosis is wrong.
 
     All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}`, `{at}`, `{pl}` for
-    a plural, and `{ends}` for the two sides of its links.
+    a plural, `{ends}` for the two sides of its links, and `{same_process}` for a sentence on what restarts with it.
     A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
     one of them. `{period}` is the options of journalctl for the time of the incident, `{log}` prints the member's log,
     `{other_id}` is the id of a healthy follower, `{port}` that of `{endpoint}`. It can also contain the `SETTINGS`.

@@ -149,6 +149,13 @@ def test_commands_have_the_unit_and_the_log_of_the_distribution(name: str, start
     assert [" ".join(one[4:]) for one in commands] == [start, log]
 
 
+@pytest.mark.parametrize(("name", "unit"), [("k3s", "k3s"), ("kubespray", "etcd")])
+def test_restart_says_if_it_includes_the_api_server(name: str, unit: str) -> None:
+    step = steps_for("frozen", ["a"], over_ssh(next(one.ca_file for one in DISTRIBUTIONS if one.name == name)))[-1]
+    assert step.command.endswith(f"sudo systemctl restart {unit}")
+    assert ("API server" in step.why) is (name == "k3s")
+
+
 def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
     commands = [step.command for step in steps_for("stopped", ["a"], over_ssh())]
     (command,) = (one for one in commands if "journalctl -k" in one)

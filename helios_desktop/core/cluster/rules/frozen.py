@@ -47,13 +47,17 @@ RULE = Rule(
         Step(
             "Check whether the process of {nodes} is paused.",
             "Its state is T if it is paused, and D if it is waiting for a disk.",
-            ON_HOST + "ps -eo pid,stat,comm | awk '$2 ~ /^[TD]/'",
+            ON_HOST + "ps -eo stat,pid,comm | grep '^[TD]'",
         ),
-        Step("If only the process hangs, restart it.", "Its data is on disk."),
+        Step(
+            "If only the process hangs, restart it.",
+            "Its data is on disk.{same_process}",
+            ON_HOST + "{systemctl} restart {unit}",
+        ),
     ),
     review=(
         Step(
-            "Check what paused the process,",
+            "Check what paused the process on {host},",
             "such as swapping, a snapshot or a migration of the machine.",
             ON_HOST + "journalctl {period}",
         ),
