@@ -69,7 +69,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
     status = evidence.status(node)
     role: Role = Role.UNKNOWN if status is None or status.role is Role.LEADER else status.role
     if loss is not None:
-        reason = Reason(f"{node} is not taking part.", Health.DEGRADED, node, next(iter(loss.evidence), None))
+        reason = Reason(f"{node} is not taking part in Raft.", Health.DEGRADED, node, next(iter(loss.evidence), None))
         if loss.cause == "partitioned":
             return MemberHealth(node, role, Reachability.PARTITIONED, reason, loss.since_ns)
         return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, loss.since_ns)

@@ -46,7 +46,7 @@ from helios_desktop.core.cluster.subscriptions import health_without_status, sta
 from helios_desktop.core.cluster.writes import judge_writes, track_majority, track_progress, update_outages
 from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, TermChange
 from helios_desktop.core.model.incident import Votes
-from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.observation import MONITOR, Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 
@@ -334,6 +334,10 @@ def _leader_events(before: ClusterState, after: ClusterState, observation: Obser
         member = after.health.members.get(old.leader)
         reason = "it was removed" if member is None else "no observed member has a leader"
         event = inferred("leader_lost", old.leader, LeaderLost(old.leader, old.term, reason), observation, None)
+        if member is not None and after.has_hindsight:
+            # No member has logged anything at this time: they only notice it after their election timeout.
+            reason = "later log lines show that it had no majority by then"
+            event = replace(event, observer=MONITOR, body=LeaderLost(old.leader, old.term, reason))
         yield replace(event, after_ns=began_ns)
     new = after.leaderships[-1] if after.health.leader is not None else None
     if new is not None and (old is None or old.leader != new.leader or (old.term or new.term) != new.term):

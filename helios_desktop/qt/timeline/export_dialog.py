@@ -2,6 +2,7 @@
 
 import asyncio
 import csv
+import time
 from collections.abc import Coroutine, Sequence
 from datetime import UTC, tzinfo
 from functools import partial
@@ -222,7 +223,7 @@ class ExportDialog(WritingDialog):
         self.message.setText("Copied.")
 
     def _write_chosen(self) -> Write:
-        request = ExportRequest(self.format, self._source.now_ns(), self.scope.event_filter, self.zone)
+        request = ExportRequest(self.format, time.time_ns(), self.scope.event_filter, self.zone)
         return partial(_export, source_of(self._source), request)
 
     # Layout

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
-from helios_desktop.core.model.event import Event, Gap, LeaderChange, MonitorSuspended
+from helios_desktop.core.model.event import Event, Gap, MonitorSuspended
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.formatting import count_text, length_text
@@ -22,7 +22,13 @@ from helios_desktop.core.model.sentences import as_sentence, names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
 from helios_desktop.qt.timeline.changes import ChangeIndex, ChangeKind, Periods, read_changes
-from helios_desktop.qt.wording.change_text import ChangeLine, change_sentence, subject_of, without_duplicates
+from helios_desktop.qt.wording.change_text import (
+    ChangeLine,
+    change_sentence,
+    subject_of,
+    was_leader_already,
+    without_duplicates,
+)
 from helios_desktop.qt.wording.event_text import incident_symbol
 
 LISTED: Final = EventFilter(types=INCIDENT_TYPES | {"monitor_suspended", "subscription"})
@@ -240,7 +246,7 @@ def start_entry(started_ns: int, sentence: str, changes: ChangeIndex, read: Call
     entry = Entry(("start", 0), started_ns, started_ns, sentence, symbol="plus")
     first = changes.within(lambda kind: (0, started_ns + LEAD_NS) if kind.type == "leader_change" else None)
     event = read(first[0]) if first else None
-    if event is not None and isinstance(event.body, LeaderChange) and event.body.old_leader is None:
+    if event is not None and was_leader_already(event):
         entry.quiet = " ".join(change_sentence(event, event.node)).strip(" .") + "."
         entry.number, entry.span_ns, entry.nodes = first[0], (0, event.at_ns), frozenset({event.node})
         entry.lines = ()

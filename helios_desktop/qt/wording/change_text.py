@@ -54,7 +54,14 @@ def change_text(event: Event, subject: str) -> tuple[str, str]:
     return one_line(what), one_line(more)
 
 
+def was_leader_already(event: Event) -> bool:
+    """Return whether this event names the first leader, whose election was not seen."""
+    return isinstance(event.body, LeaderChange) and event.body.old_leader is None and event.after_ns is None
+
+
 def _words(event: Event, subject: str) -> tuple[str, str]:
+    if isinstance(event.body, LeaderChange):
+        return _in_term(f"{subject} {'was' if was_leader_already(event) else 'became'} leader", event.body.term)
     words = _words_about_cluster(event.body, subject) or _words_about_contact(event, subject)
     text = summary(event)
     return words or (text if subject in text else f"{subject}: {text}", "")
@@ -68,8 +75,6 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             return f"{subject} took a snapshot", f"at index {count_text(index)}{size}{took}"
         case StateChange() if body.new_state:
             return _in_term(f"{subject} became {body.new_state.lower()}", body.term)
-        case LeaderChange():
-            return _in_term(f"{subject} {'was' if body.old_leader is None else 'became'} leader", body.term)
         case LeaderLost():
             return f"{subject} lost leadership:", body.reason
         case PeerChange(event_type="added" | "removed"):

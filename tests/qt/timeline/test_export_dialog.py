@@ -178,6 +178,7 @@ async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, 
     meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
     assert [record["data"]["new_leader"] for record in records] == ["node1", "node2"]
     assert meta["cluster"] == "Test"
+    assert meta["exported_at"] > meta["range"]["to"], "it is the present, not the time that the replay shows"
 
 
 async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:

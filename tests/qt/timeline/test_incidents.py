@@ -302,6 +302,11 @@ def sentences(timeline: Incidents) -> list[str]:
     return [row.partition(", ")[2].replace("\xa0", " ") for row in timeline.rows]
 
 
+def test_first_leader_whose_election_was_seen_did_not_lead_at_the_start(timeline: Incidents) -> None:
+    timeline.add(snapshot(0, "node2"), replace(event(3, "leader_change", LeaderChange(None, "node1", 1)), after_ns=1))
+    assert sentences(timeline)[::2] == ["node1 became leader, term 1", "Monitoring started."]
+
+
 def test_timeline_has_changes_with_one_row_per_node_for_repeats_and_its_start(timeline: Incidents) -> None:
     timeline.add(event(0, "leader_change", LeaderChange(None, "node1", 1)), snapshot(1, "node1"), snapshot(2, "node2"))
     timeline.add(event(5, "peer_change", PeerChange("node3", "removed"), "node3"), snapshot(6, "node1"))

@@ -80,6 +80,11 @@ KILLED: Final = history(
 )
 
 
+def test_loss_of_the_leader_is_not_put_into_the_mouth_of_a_member() -> None:
+    (lost,) = (event for event in folded(KILLED)[1] if event.type == "leader_lost")
+    assert (lost.observer, "later log lines show" in summary(lost)) == ("", True)
+
+
 def test_calm_month_is_a_few_observations_without_a_gap_and_claims_no_health() -> None:
     state, events = folded(history())
     assert len(list(observations_of(history()))) < 20
