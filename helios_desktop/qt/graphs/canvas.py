@@ -22,6 +22,7 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.health import Writes
 from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import time_text, zone_label
 from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.timestamps import NS
@@ -257,7 +258,8 @@ class GraphCanvas(QWidget):
         if not self.isVisible() or view.source is None:
             return
         period_ns = _REDRAW_NS
-        if view.is_calm:
+        # The nodes show their lag too, and the two values must agree.
+        if view.is_calm and _lags(view.state) == _lags(self.data.state):
             period_ns = max(period_ns, min(_CALM_REDRAW_NS, self.scale.span_ns // _CALM_STEPS))
         if self._is_stale or abs(view.now_ns - self._drawn_ns) >= period_ns:
             self._update(view.source)
@@ -561,3 +563,7 @@ class GraphCanvas(QWidget):
         """Draw what changed while the graphs were hidden."""
         super().showEvent(event)
         self.redraw()
+
+
+def _lags(state: ClusterState) -> list[int | None]:
+    return [node.lag for node in state.nodes.values()]

@@ -52,7 +52,9 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         )
         drawn = growth(samples) if line.key.kind == "counter" else samples
         course = np.fmax(course, _highest(drawn, edges_s, now_s, 0 if is_rare else valid_s))
-        if (value := _present(samples, now_s, valid_s)) is not None and data.blind_ns is None:
+        node = data.state.nodes.get(line.key.name) if line.key.kind == "lag" else None
+        is_unknown = data.blind_ns is not None or (node is not None and node.lag is None and now_s == data.now_ns / NS)
+        if (value := _present(samples, now_s, valid_s)) is not None and not is_unknown:
             rates = drawn.values[drawn.times_s > now_s - _RATE_S] if line.key.kind == "counter" else ()
             latest.append((value, f"+{rate_text(two_digits(float(np.mean(rates))))}" if len(rates) else ""))
     if not latest or is_off:

@@ -70,6 +70,25 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     assert text(window, "requests") == "requests, no data, add graph"
 
 
+async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(window: MainWindow, live: Story) -> None:
+    report(live, 70)
+    window.pacer.refresh()
+    assert window.view.is_calm
+    live.now_s += 2
+    live.status("node2", commit=104_218)
+    window.pacer.refresh()
+    assert window.view.state.nodes["node2"].lag == 3
+    assert text(window, "Lag").startswith("Lag, 3,")
+
+
+async def test_lag_is_unknown_without_a_leader(window: MainWindow, live: Story) -> None:
+    live.now_s += 1
+    for node in NODES:
+        live.status(node, leader="", term=5)
+    window.pacer.refresh()
+    assert text(window, "Lag").startswith("Lag, no data")
+
+
 async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window: MainWindow) -> None:
     usual = in_view(window)
     for title in ("requests", "sessions", "Term"):
