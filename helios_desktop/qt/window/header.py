@@ -158,6 +158,8 @@ class Header(QWidget):
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
         headline = Headline("", "", "") if view.is_past_incident else headline_of(view.state, health, problem, now_ns)
+        if view.is_paused and not self._is_past:  # scrolling pauses too, and an old verdict must not look current
+            headline = headline._replace(duration=f"at {time_text(now_ns, view.times)}, paused")
         if (health.level, self._is_past) != (self._level, self._has_replay_bar):
             self._level, self._has_replay_bar = health.level, self._is_past
             self.update()

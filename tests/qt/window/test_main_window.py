@@ -289,6 +289,7 @@ async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> 
     header.pause.click()
     assert header.pause.text() == "Go live"
     assert header.live.text().startswith("Paused at ")
+    assert header.headline.duration.endswith(", paused")
     header.pause.click()
     assert header.pause.text() == "Pause"
 
