@@ -13,6 +13,7 @@ import msgspec
 import numpy as np
 import numpy.typing as npt
 from msgspec import Struct
+from msgspec.structs import replace
 
 from helios_desktop.core.cluster.counter_samples import has_present_metrics, is_counter, is_rate_interval
 from helios_desktop.core.cluster.rules import GRAPHS
@@ -59,6 +60,7 @@ _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "counter": Topic.CUSTOM_METRICS,
 }
 """The subscription that each kind of series needs. While it is turned off, the series gets no samples."""
+_FROM_THE_LEADER: Final = ("rpc", "peer", "commit_rate")
 _VALID_S: Final[Mapping[SeriesKind, float]] = {
     "round_trip": ROUND_TRIP_VALID_S,
     "counter": _MISSED_PERIODS * STATUS_PERIOD_S,
@@ -457,7 +459,9 @@ class SeriesStore:
                 gap.observer == observer.name and (gap.until_ns is None or gap.until_ns >= int(series.last_s * NS))
                 for gap in state.gaps[-_MAX_CHECKED_GAPS:]
             )
-        is_after_gap = is_after_gap or off_ns > series.last_s * NS
+        # A follower's values only stand in while the leader has none.
+        led = self._series.get(replace(key, observer="")) if key.observer and key.kind in _FROM_THE_LEADER else None
+        is_after_gap = is_after_gap or max(off_ns, 0 if led is None else led.last_s * NS) > series.last_s * NS
         valid_s = math.inf if key.kind == "term" and state.has_hindsight else _VALID_S.get(key.kind, 0)
         series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
 

@@ -161,12 +161,14 @@ class Curve:
         np.minimum.at(self.low, columns, values)
         np.maximum.at(self.high, columns, values)
 
-    def path(self, y_of: Callable[[float], float]) -> str:
+    def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False) -> str:
         """Return the SVG path. `y_of` returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
         points: list[str] = []
         for column in self.columns:
             x = (column + 0.5) / COLUMNS * GRAPH_WIDTH
             joint = "L" if points and self._is_connected[column] else "M"
+            if is_stepped and joint == "L":
+                points.append(f"H{x:.1f}")
             low, high = y_of(self.low[column]), y_of(self.high[column])
             points.append(f"{joint}{x:.1f} {low:.1f}" + (f"V{high:.1f}" if high < low - 0.05 else "h0.1"))
         return "".join(points)
@@ -182,6 +184,7 @@ class GraphKind(NamedTuple):
     is_low_bad: bool = False
     explanation: str = ""
     is_estimate: bool = False
+    is_stepped: bool = False
 
     def extreme_text(self, value: float) -> str:
         """Return a peak or a lowest value with its unit."""
@@ -199,7 +202,7 @@ GRAPH_KINDS: Final = {
     "round_trip": GraphKind("Average round trip", "ms", ("round_trip",), explanation="From the leader to a member."),
     "commit_rate": GraphKind("Commits", "/s", ("commit_rate",), is_low_bad=True),
     "lag": GraphKind("Lag", "", ("lag",), explanation="Committed entries that a member has not applied yet."),
-    "term": GraphKind("Term", "", ("term",)),
+    "term": GraphKind("Term", "", ("term",), is_stepped=True),
 } | {
     key: GraphKind(one.title, one.unit, ("measured",), one.high, one.is_low_bad, one.explanation, one.is_estimate)
     for key, one in GRAPHS.items()
@@ -323,12 +326,13 @@ def graph(
         name = line_name(series, state)
         y = scale.y(curve.high[curve.columns[-1]])
         is_named = all(one.name != (name or "cluster") for one in lines)
-        lines.append(DrawnLine((name or "cluster") * is_named, curve.path(scale.y), y, colours.get(name)))
+        path = curve.path(scale.y, is_stepped=shown.is_stepped)
+        lines.append(DrawnLine((name or "cluster") * is_named, path, y, colours.get(name)))
     named = sorted((one for one in lines if one.name), key=lambda one: one.y)
     for line, y in zip(named, spread([one.y for one in named], _NAME_GAP), strict=True):
         line.y = y
     is_high = highs.max() > shown.high > scale.bottom
-    word = "peak"
+    word, usual = ("highest", "{} before") if shown.is_stepped else ("peak", "usually {}")
     if is_low and during is not None:
         times_s = np.linspace(curves.span[0] / NS, curves.span[1] / NS, COLUMNS, endpoint=False)
         has_gap = any(longest_gap_s(times_s[one.columns], during[0] / NS, during[1] / NS) for _, one in found)
@@ -337,7 +341,7 @@ def graph(
         shown.title,
         shown.extreme_text(float(since.min() if is_low else since.max())) if len(since) else "",
         word,
-        f"usually {shown.text(float(np.median(before)))}" if len(before) else "",
+        usual.format(shown.text(float(np.median(before)))) if len(before) else "",
         lines,
         [(scale.y(value), shown.text(value) if value else "0") for value in scale.ticks],
         (scale.y(shown.high), f"high above {shown.text(shown.high)}") if is_high else None,

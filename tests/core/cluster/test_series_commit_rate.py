@@ -5,6 +5,7 @@ import numpy as np
 from helios_desktop.core.cluster.series import SeriesKey, longest_gap_s
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
+from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import Scene
 from tests.core.cluster.test_connection_stats_resume import numbered_status
 
@@ -58,3 +59,16 @@ def test_delayed_statuses_give_no_commit_rate() -> None:
 def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
     times_s = np.arange(10.0)
     assert (longest_gap_s(times_s, 5, 11), longest_gap_s(times_s, 5, 29)) == (0, 20)
+
+
+def test_rates_of_a_follower_are_not_connected_across_those_of_the_leader() -> None:
+    cluster = PolledCluster(calm_s=3, connecting="a")
+    cluster.connect("a")
+    cluster.run(8)
+    cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)
+    cluster.run(3)
+    standing_in, led = cluster.series.get(SeriesKey("commit_rate", "", "value", "b:1")), cluster.series.get(RATE)
+    assert standing_in is not None
+    assert led is not None
+    assert standing_in.times_s[0] < led.times_s[0]
+    assert [at_s > led.last_s for at_s in standing_in.breaks_s] == [True]

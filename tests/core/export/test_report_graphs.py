@@ -30,6 +30,10 @@ def test_no_line_across_a_gap(times_s: list[float], breaks_s: list[float]) -> No
     assert curve(times_s, [1, 1, 1, 1], breaks_s).path(Scale(0, 2).y).count("M") == 2
 
 
+def test_term_changes_in_a_step() -> None:
+    assert curve([1, 6], [2, 3]).path(Scale(0, 4).y, is_stepped=True) == "M2.5 50.0h0.1H10.8L10.8 25.0h0.1"
+
+
 def test_samples_of_several_checkpoints_are_connected_unless_there_is_a_gap() -> None:
     drawn = curve([1, 6], [1, 1])
     drawn.add(np.array([11.0]), np.array([1.0]), NO_BREAKS)
