@@ -158,9 +158,9 @@ def test_restart_says_if_it_includes_the_api_server(name: str, unit: str) -> Non
 
 def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
     commands = [step.command for step in steps_for("stopped", ["a"], over_ssh())]
-    (command,) = (one for one in commands if "journalctl -k" in one)
+    (command,) = (one for one in commands if "journalctl -t kernel" in one)
     assert command.startswith("ssh -t ")
-    assert shlex.split(command)[-1].startswith("sudo journalctl -k ")
+    assert shlex.split(command)[-1].startswith("sudo journalctl -t kernel ")
 
 
 def test_cause_of_another_version_has_no_advice() -> None:

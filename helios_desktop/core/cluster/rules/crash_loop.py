@@ -71,7 +71,7 @@ RULE = Rule(
         ),
         Step(
             "Check the system log of {host} for out-of-memory kills.",
-            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
+            command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",
         ),
         Step("Check whether its disk is full, or a liveness probe is restarting it.", command=ON_HOST + "df -h"),
     ),
@@ -84,7 +84,7 @@ RULE = Rule(
         ),
         Step(
             "Check the system log for out-of-memory kills.",
-            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
+            command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",
         ),
     ),
 )

@@ -130,7 +130,10 @@ RULE = Rule(
     ),
     review=(
         Step("Compare the data of all members once more.", command="{etcdctl} endpoint hashkv --cluster"),
-        Step("Check the disks and the memory of the members for errors.", command=ON_HOST + "journalctl -k {period}"),
+        Step(
+            "Check the disks and the memory of the members for errors.",
+            command=ON_HOST + "journalctl -t kernel {period}",
+        ),
     ),
     can_see=_is_compared,
     disturbs=True,

@@ -93,7 +93,7 @@ RULE = Rule(
         Step("Do not delete the data of {nodes}.", "A member recovers on its own once its disk works again."),
     ),
     review=(
-        Step("Look for disk or storage errors.", command=ON_HOST + "journalctl -k {period}"),
+        Step("Look for disk or storage errors.", command=ON_HOST + "journalctl -t kernel {period}"),
         Step(
             "Check what else was running on the affected machine,",
             "such as a snapshot or a backup.",

@@ -8,7 +8,7 @@ _STEPS: Final = (
     Step(
         "Check the disk{pl} and the load of {nodes} from {at} on.",
         "etcd logs a slow disk only once a sync has ended, and only if that took more than a second.",
-        ON_HOST + "journalctl -k {period}",
+        ON_HOST + "journalctl -t kernel {period}",
     ),
     Step("Check the network between {ends}.", "Each write needs a round trip to the leader.", "ping -c 20 {host}"),
     Step("If it happens again, watch the cluster live.", "Its metrics show what the log does not."),

@@ -87,6 +87,10 @@ _FIND_EXIT: Final = Step(
     "The journal of its service has the signal or the exit code.",
     ON_HOST + "{log}",
 )
+_FIND_KILL: Final = Step(
+    "Check the system log of {host} for an out-of-memory kill.",
+    command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the present boot
+)
 
 RULE = Rule(
     name="stopped",
@@ -103,18 +107,12 @@ RULE = Rule(
     advice=(
         Step("Start {nodes}.", command=ON_HOST + "{systemctl} start {unit}"),
         _FIND_EXIT,
-        Step(
-            "Check the system log of {host} for an out-of-memory kill.",
-            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
-        ),
+        _FIND_KILL,
     ),
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,
-        Step(
-            "Check the system log for an out-of-memory kill.",
-            command=ON_HOST + "journalctl -k {period} -g 'Out of memory'",
-        ),
+        _FIND_KILL,
         Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
     ),
 )
