@@ -208,6 +208,8 @@ class IncidentModel(QAbstractItemModel):
             return []
         if source.config.environment == "DEMO":
             sentence = "Demo started."
+        elif self._view.state.has_hindsight:
+            sentence = "The logs begin."
         elif source.history is not None:
             sentence = "Recording started."
         else:

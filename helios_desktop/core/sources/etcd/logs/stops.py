@@ -20,7 +20,7 @@ _CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|c
 _REFUSED: Final = re.compile("connection refused")
 _RECONNECT_NS: Final = NS // 2
 """A connection that is back sooner was only replaced. That happens long after a machine is back."""
-_EXACT_NS: Final = 4 * NS
+_EXACT_NS: Final = 2 * NS
 """If the end of a process is less certain than this, the member was down for "at least" as long as is said."""
 
 

@@ -156,6 +156,11 @@ def test_without_pre_votes_a_member_that_returns_forces_an_election() -> None:
     assert contains(history.outages[0].began_ns, "09:34:35.74")
 
 
+def test_time_of_a_power_loss_is_not_given_as_exact() -> None:
+    (fault,) = whole_history("power-off-leader").faults  # 2.8 s before the first sign in any log
+    assert not fault.is_begin_seen
+
+
 def test_a_freeze_says_what_limits_it_and_why_it_is_not_the_disk() -> None:
     follower = whole_history("killed-leader-then-paused-follower").faults[-1]
     assert follower.text.endswith("By the gap in its log, this lasted 26.3\xa0s at most.")
