@@ -78,7 +78,7 @@ def _member_status(member: MemberHealth, state: ClusterState) -> str:
     if member.is_lost:
         return f"✖ {label or member.reachability}"
     node = state.nodes.get(member.id)
-    parts = [member.role.value]
+    parts = [state.role_text(member.role)]
     if node is not None and not node.is_stale and node.term is not None:
         parts.append(f"term {node.term}")
     # Without the number, which changes each second.

@@ -157,7 +157,7 @@ def _figures(moment: Moment, members: list[MemberHealth]) -> list[_Figures]:
 
 
 def _name_and_role(moment: Moment, member: MemberHealth, width: int) -> Content:
-    symbol, word = _SYMBOLS.get(member.role, "●"), member.role.value
+    symbol, word = _SYMBOLS.get(member.role, "●"), moment.state.role_text(member.role)
     colour = symbol_colour = ACCENT if member.role is Role.LEADER else QUIET
     if member.is_lost:
         symbol, word, colour, symbol_colour = "✕", member.lost_text, CRITICAL, CRITICAL

@@ -136,7 +136,7 @@ def known_facts(state: ClusterState) -> FactSet:
         observers = observers_by_node(state.observers.values())
         for node in state.nodes.values():
             member = state.health.members.get(node.id, MemberHealth(node.id))
-            facts.update(_node_facts(node, member, state.now_ns))
+            facts.update(_node_facts(state, node, member, state.now_ns))
             observer = observers.get(node.id)
             if observer is not None and not observer.is_stale and not node.is_stale:
                 facts.update(_process_facts(node, observer))
@@ -166,13 +166,15 @@ def _cluster_facts(state: ClusterState) -> Iterator[tuple[FactKey, Fact]]:
         yield FactKey(FactKind.WRITES), Fact(health.writes.value, now_ns)
 
 
-def _node_facts(node: NodeState, member: MemberHealth, now_ns: int) -> Iterator[tuple[FactKey, Fact]]:
+def _node_facts(
+    state: ClusterState, node: NodeState, member: MemberHealth, now_ns: int
+) -> Iterator[tuple[FactKey, Fact]]:
     is_lost = member.is_lost
     reported_ns = (member.reason and member.reason.at_ns) or now_ns
     if is_lost:
         yield FactKey(FactKind.ROLE, node.id), Fact(member.reachability.value, reported_ns)
     elif member.role is not Role.UNKNOWN:
-        yield FactKey(FactKind.ROLE, node.id), Fact(member.role.value, reported_ns)
+        yield FactKey(FactKind.ROLE, node.id), Fact(state.role_text(member.role), reported_ns)
     if not node.is_stale:
         own_report_ns = node.reported_ns or now_ns
         for kind, index in ((FactKind.COMMIT_INDEX, node.commit_index), (FactKind.APPLIED_INDEX, node.last_applied)):

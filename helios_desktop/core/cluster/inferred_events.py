@@ -99,7 +99,7 @@ def from_report(
     if before.node == node:
         if not is_push:
             if old.role is not new.role:
-                events += _state_change(node, old, new, others, observation)
+                events += _state_change(node, old, after, others, observation)
             if old.snapshot is not new.snapshot:
                 events += _new_snapshot(node, old, new, others, observation)
             if old.metrics is not new.metrics:
@@ -118,9 +118,9 @@ def from_report(
 
 
 def _state_change(
-    node: str, old: MemberReport, new: MemberReport, others: Sequence[MemberReport], observation: Observation
+    node: str, old: MemberReport, after: ObserverState, others: Sequence[MemberReport], observation: Observation
 ) -> Iterator[Event]:
-    last = old.last_report
+    last, new, text = old.last_report, after.report, after.capabilities.role_text
     if old.role is None or new.role is None or last is None or old.stopped is not None:
         return
     old_role, new_role = old.role.value, new.role.value
@@ -128,7 +128,7 @@ def _state_change(
         return
     if any(one.role is not None and one.role.value is new_role and one.role.at_ns >= old.role.at_ns for one in others):
         return
-    body = StateChange(old_role.value.capitalize(), new_role.value.capitalize(), new.present_term or 0)
+    body = StateChange(text(old_role).capitalize(), text(new_role).capitalize(), new.present_term or 0)
     event = inferred("state_change", node, body, observation, last)
     # The last status may have been old when it arrived.
     is_status = old.status is not None and old.status.observation == last

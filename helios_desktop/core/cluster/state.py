@@ -363,6 +363,10 @@ class ClusterState(Struct, frozen=True, gc=False):
         """Whether it is known from logs: see `Capabilities`."""
         return any(observer.capabilities.has_hindsight for observer in self.observers.values())
 
+    def role_text(self, role: Role) -> str:
+        """Return what the role of one of its members is called, in lower case."""
+        return next((one.capabilities.role_text(role) for one in self.observers.values() if one.node), role.value)
+
     @property
     def is_simulated(self) -> bool:
         """Whether any server reports that its cluster is simulated."""

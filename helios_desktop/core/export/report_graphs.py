@@ -101,7 +101,7 @@ def lane(
     for session in sessions:
         for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
             since_ns, until_ns = max(role.since_ns, session.since_ns), role.until_ns
-            kind = name = role.role.value
+            kind, name = role.role.value, session.end.role_text(role.role)
             if role.reachability in LOST:
                 causes = (one.incident for one in own if one.incident.since_ns < until_ns and one.end_ns > since_ns)
                 kind, name = "lost", next((one.cause_text for one in causes), role.reachability.value)

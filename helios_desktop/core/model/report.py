@@ -97,6 +97,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     has_topics:         the user can subscribe to topics
     pushes_changes:     it reports role changes, snapshots and metrics when they happen, and only then
     names_leader:       a follower reports which member leads
+    reports_candidates: False if `Role.CANDIDATE` only means that a voter knows no leader. It may just vote for another
     reports_latency:    a leader reports the latency of its RPCs
     numbers_messages:   lost messages are counted, and not estimated
     dialect:            the variant of its protocol, only to be shown
@@ -115,6 +116,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     has_topics: bool = True
     pushes_changes: bool = True
     names_leader: bool = True
+    reports_candidates: bool = True
     reports_latency: bool = True
     numbers_messages: bool = False
     dialect: str = ""
@@ -123,6 +125,10 @@ class Capabilities(Struct, frozen=True, gc=False):
     login: tuple[str, ...] = ()
     is_own_login: bool = False
     has_tool_there: bool = False
+
+    def role_text(self, role: Role) -> str:
+        """Return what a role that this server reports is called, in lower case."""
+        return "leaderless" if role is Role.CANDIDATE and not self.reports_candidates else role.value
 
 
 class ListedMember(Struct, frozen=True, gc=False, omit_defaults=True):

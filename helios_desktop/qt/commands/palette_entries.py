@@ -21,7 +21,6 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.commands.actions import plain_title
 from helios_desktop.qt.commands.commands import MENUS, SUBMENUS, Commands
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
-from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.wording.connection_text import gateways_text
 from helios_desktop.qt.wording.event_text import incident_symbol
 
@@ -166,7 +165,8 @@ def node_entries(
     members = assess(source.state, source.now_ns()).members
     for name in source.state.nodes:
         member = members.get(name) or MemberHealth(name)
-        role, symbol = "" if member.role is Role.UNKNOWN else role_word(member.role), ROLE_SYMBOLS[member.role]
+        role = "" if member.role is Role.UNKNOWN else source.state.role_text(member.role).capitalize()
+        symbol = ROLE_SYMBOLS[member.role]
         if member.is_lost:
             role, symbol = member.lost_text, "cross"
         short = short_names(source.state.members).of(name)

@@ -37,7 +37,7 @@ from helios_desktop.qt.graphs.painting import (
 from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
-from helios_desktop.qt.style.theme import Theme, role_word
+from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
 from helios_desktop.qt.wording.event_text import incident_symbol
 from helios_desktop.qt.wording.leaders import leadership_text
@@ -88,12 +88,14 @@ class Lanes:
         self._incidents: Sequence[Incident] = ()
         self._focus: Incident | None = None
         self._end_ns = 0
+        self._state = ClusterState()
 
     def update(
         self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale, focus: Incident | None = None
     ) -> None:
         """Compute the lanes for this time range. The members of `focus` come first, and have its cause."""
         self._scale, self._focus = scale, focus
+        self._state = periods[-1].state if periods else ClusterState()
         self._end_ns = end_ns = periods[-1].until_ns if periods else 0
         # The times in which this program did not run, and those in which no server reported.
         gaps = [(one.until_ns, after.since_ns) for one, after in pairwise(periods)]
@@ -160,7 +162,7 @@ class Lanes:
         for left, right, one in boxes(lane.roles, self._scale, _precedence):
             if one.role is Role.CANDIDATE and one.reachability not in LOST:
                 draw_dashes(painter, left, 0, right - left, theme.warning, 2)
-                yield Caption(left, right, ("candidate",), theme.warning_text, theme.background)
+                yield Caption(left, right, (self._state.role_text(one.role),), theme.warning_text, theme.background)
             elif one.role is Role.UNKNOWN and one.reachability is Reachability.UNKNOWN:
                 _draw_unknown(painter, theme, left, right)
             else:
@@ -214,7 +216,7 @@ class Lanes:
         interval = self._role_at(node, at_ns)
         if interval is None:
             return ""
-        return f"{node}: {_role_text(interval)}\n{_range_text(interval, times)}"
+        return f"{node}: {_role_text(interval, self._state)}\n{_range_text(interval, times)}"
 
     def start_ns(self, node: str | None, at_ns: int) -> int | None:
         """Return when the role or the leadership at that time began."""
@@ -226,7 +228,7 @@ class Lanes:
         for lane in self.lanes:
             for one in lane.roles:
                 if one.since_ns < self._scale.until_ns and one.until_ns > self._scale.since_ns:
-                    yield one.since_ns / 1e9, lane.node, _role_text(one)
+                    yield one.since_ns / 1e9, lane.node, _role_text(one, self._state)
 
     def _lead_at(self, at_ns: int) -> LeadershipInterval | None:
         return next((one for one in self.leads if one.since_ns <= at_ns < one.until_ns), None)
@@ -280,10 +282,10 @@ def _precedence(interval: RoleInterval) -> tuple[int, ...]:
     return (_BY_SEVERITY.index(interval.role),)
 
 
-def _role_text(interval: RoleInterval) -> str:
+def _role_text(interval: RoleInterval, state: ClusterState) -> str:
     if interval.reachability in LOST:
         return interval.reachability.value.capitalize()
-    return _with_term(role_word(interval.role), interval.term)
+    return _with_term(state.role_text(interval.role).capitalize(), interval.term)
 
 
 def _nodes_of(period: Period, scale: TimeScale) -> Iterator[str]:

@@ -47,7 +47,6 @@ from helios_desktop.qt.inspector.details_page import (
     steps,
     table,
 )
-from helios_desktop.qt.style.theme import role_word
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.connection_text import phase_text
@@ -88,7 +87,7 @@ class NodeDetails(DetailsPage):
         if node is None:
             return paragraph("", f"{self.title} is not a member at this time.")
         member = view.health.members.get(node.id) or MemberHealth(node.id)
-        sentence = role_word(member.role) if member.reason is None else member.reason.text
+        sentence = state.role_text(member.role).capitalize() if member.reason is None else member.reason.text
         if member.is_lost and member.label and member.label.lower() != member.reachability.value:
             sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
         last_seen = "" if member.since_ns is None else f"It last took part {age_text(now_ns - member.since_ns)} ago."
@@ -236,13 +235,13 @@ class NodeDetails(DetailsPage):
         return f"  {age_text(self._view.now_ns - node.reported_ns)} ago"
 
     def _values(self) -> tuple[tuple[str, Callable[[NodeState], str]], ...]:
-        members = self._view.health.members
+        members, role_text = self._view.health.members, self._view.state.role_text
 
         def unless_off(topic: Topic, text: Callable[[NodeState], str]) -> Callable[[NodeState], str]:
             return text if off_since_ns(self._view.state, topic) is None else lambda _node: TURNED_OFF
 
         return (
-            ("Role", lambda node: role_word(members[node.id].role) if node.id in members else UNKNOWN),
+            ("Role", lambda node: role_text(members[node.id].role).capitalize() if node.id in members else UNKNOWN),
             ("Term", lambda node: amount_text(node.term)),
             ("Commit index", lambda node: amount_text(node.commit_index)),
             ("Last applied", lambda node: amount_text(node.last_applied)),
@@ -313,7 +312,7 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
         return "Its gateway reports that it is stopped.", ""
     if report.role is None:
         return "No status yet.", ""
-    role = role_word(report.role.value)
+    role = gateway.capabilities.role_text(report.role.value).capitalize()
     strong = f"{role}." if report.term is None else f"{role}, term {report.term.value}."
     if report.role.value is Role.LEADER or report.status is None:
         return strong, ""

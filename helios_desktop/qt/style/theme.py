@@ -240,11 +240,6 @@ def text_colour_on(background: QColor) -> QColor:
     return QColor("#000000" if luminance > _EQUAL_CONTRAST else "#ffffff")
 
 
-def role_word(role: Role) -> str:
-    """Return the name of a role."""
-    return role.value.capitalize()
-
-
 def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont:
     """Return the proportional font with tabular digits, so that changing numbers do not jitter."""
     return QFont(_shared_font(px, weight))

@@ -21,7 +21,6 @@ from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS
-from helios_desktop.qt.style.theme import role_word
 
 TURNED_OFF: Final = "Turned off"
 SEPARATOR: Final = "  ·  "
@@ -118,7 +117,8 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
         return Tile(node.id, symbol, was, age, values, is_past=True, role=role)
     since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
-    return Tile(node.id, ROLE_SYMBOLS[role], role_word(role), f"last status {age}" if age else since, values, role=role)
+    word = state.role_text(role).capitalize()
+    return Tile(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, role=role)
 
 
 def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[TileValue]:

@@ -54,6 +54,7 @@ CAPABILITIES: Final = Capabilities(
     contact_timeout_ns=18 * NS // 10,  # one interval between two scrapes, which can be a little short
     has_topics=False,
     pushes_changes=False,
+    reports_candidates=False,
     reports_latency=False,
     without_metrics=(
         "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected. "

@@ -34,6 +34,7 @@ CAPABILITIES: Final = Capabilities(
     has_hindsight=True,
     status_period_ns=10 * 365 * 86_400 * NS,  # a status is valid until the next one
     has_topics=False,
+    reports_candidates=False,
     reports_latency=False,
     programs=programs_of_layout(""),
 )

@@ -23,6 +23,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd.logs.line import LogLine
 from helios_desktop.core.sources.etcd.logs.observations import observations_of
+from tests.core.sources.etcd.logs.real_logs import whole_history
 
 DAY_S: Final = 86_400
 NAMES: Final = ("a", "b", "c")
@@ -83,6 +84,13 @@ KILLED: Final = history(
 def test_loss_of_the_leader_is_not_put_into_the_mouth_of_a_member() -> None:
     (lost,) = (event for event in folded(KILLED)[1] if event.type == "leader_lost")
     assert (lost.observer, "later log lines show" in summary(lost)) == ("", True)
+
+
+def test_member_that_only_voted_is_not_called_a_candidate() -> None:
+    state, events = folded(whole_history("paused-leader"), until=10**9)
+    changes = {summary(event).partition(",")[0] for event in events if event.type == "state_change"}
+    assert "Follower → Leaderless" in changes
+    assert "andidate" not in " ".join([*changes, state.role_text(Role.CANDIDATE)])
 
 
 def test_calm_month_is_a_few_observations_without_a_gap_and_claims_no_health() -> None:
