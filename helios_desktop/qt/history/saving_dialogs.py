@@ -202,7 +202,7 @@ def time_span_options(
     found = []
     if story is not None:
         detail = _span_text(story.range_ns, style)
-        found.append(TimeSpanOption("This incident", story.range_ns, detail, is_default=selected is None))
+        found.append(TimeSpanOption("Around this incident", story.range_ns, detail, is_default=selected is None))
     if selected is not None:
         found.append(TimeSpanOption("Selected range", selected, _span_text(selected, style), is_default=True))
     for minutes in (5, 30):

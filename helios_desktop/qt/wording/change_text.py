@@ -133,7 +133,10 @@ def incident_lines(
                 # It is only concluded after some seconds, often after the election that it caused.
                 at_ns = min(at_ns, incident.since_ns)
                 subject += ", the leader," if incident.was_leader and incident.nodes == (subject,) else ""
-        text = f"{subject} restarted" if event.type == "node_restarted" else change_line(number, event, subject).text
+        text = change_line(number, event, subject).text
+        if isinstance(event.body, NodeRestarted):  # only the next report of its uptime shows that
+            text = f"{subject} restarted"
+            at_ns = max(at_ns - event.body.new_uptime_ns, 0 if incident is None else incident.since_ns)
         # Of two lines at the same time, the loss of a node is the cause.
         lines.insert(0 if event.type == "node_unreachable" else len(lines), ChangeLine(number, at_ns, text))
     merged: list[ChangeLine] = []

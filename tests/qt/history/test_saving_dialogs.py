@@ -202,7 +202,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     await until(lambda: window.view.story is not None)
     window.commands["recording.report"].trigger()
     dialog = dialog_of(window)
-    assert (chosen_in(dialog), dialog.open_file.isVisible()) == ("This incident", False)
+    assert (chosen_in(dialog), dialog.open_file.isVisible()) == ("Around this incident", False)
     dialog.path.setText(str(tmp_path / "report.html"))
     dialog.start()
     await until(dialog.open_file.isVisible)

@@ -41,7 +41,7 @@ from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text, sentence_of_incident
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.change_text import change_text
+from helios_desktop.qt.wording.change_text import change_text, incident_lines
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks
@@ -455,3 +455,8 @@ def test_the_duration_stops_when_an_incident_seems_to_be_over_so_that_it_does_no
 def test_restart_that_was_noticed_late_says_how_much_earlier_it_was(uptime_s: int, earlier: str) -> None:
     restart = event(50, "node_restarted", NodeRestarted("node1", 20 * NS, uptime_s * NS))
     assert change_text(restart, "node1") == ("node1 restarted", f"{earlier}after an uptime of 20\xa0s")
+
+
+def test_restart_in_an_incident_has_the_time_of_the_start() -> None:
+    (line,) = incident_lines([(1, event(50, "node_restarted", NodeRestarted("node1", 20 * NS, 5 * NS)))], {}, None)
+    assert (line.text, line.at_ns) == ("node1 restarted", START_NS + 45 * NS)
