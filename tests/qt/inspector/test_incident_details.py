@@ -74,7 +74,7 @@ async def test_what_to_do_is_concrete(explain: Explain, cluster: RealCluster) ->
     page = explain(cluster.story)
     text = page.text.plain_text
     assert "Start node-2." in text
-    assert "Find out what ended its process around 08:00:2" in text
+    assert "Find out whether its process or its machine ended, around 08:00:2" in text
 
 
 async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(explain: Explain, live: Story) -> None:

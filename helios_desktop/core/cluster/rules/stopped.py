@@ -83,8 +83,8 @@ def _has_no_status(observer: ObserverState) -> bool:
 
 
 _FIND_EXIT: Final = Step(
-    "Find out what ended its process around {at}.",
-    "The journal of its service has the signal or the exit code.",
+    "Find out whether its process or its machine ended, around {at}.",
+    "The journal of its service has the signal or the exit code, unless the machine went down.",
     ON_HOST + "{log}",
 )
 _FIND_KILL: Final = Step(
@@ -112,7 +112,7 @@ RULE = Rule(
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,
-        _FIND_KILL,
         Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
+        _FIND_KILL,
     ),
 )
