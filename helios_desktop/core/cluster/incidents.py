@@ -342,7 +342,18 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     ending = Ending.RESTARTED if has_restarted and not is_condition else Ending.RECOVERED
     if rule.is_permanent:
         ending = Ending.EXPIRED
+    if ending is Ending.RESTARTED and incident.cause == "stopped":
+        back_ns = _end_of_stop_ns(incident, back_ns, facts)
     return replace(incident, until_ns=max(back_ns, incident.since_ns), back_ns=None, ending=ending)
+
+
+def _end_of_stop_ns(incident: Incident, back_ns: int, facts: Facts) -> int:
+    """Return when the last of its processes started. The monitor needs some seconds more to connect again."""
+    observers = (facts.evidence.observers.get(node) for node in incident.nodes)
+    starts = [None if one is None else one.report.started_ns for one in observers]
+    starts_ns = [back_ns if start is None or start.value <= incident.since_ns else start.value for start in starts]
+    ended_ns = max(*starts_ns, (incident.outage and incident.outage.ended_ns) or 0)
+    return ended_ns if 0 < back_ns - ended_ns <= _RECONNECT_NS else back_ns
 
 
 def _is_lasting(incident: Incident, findings: Sequence[Finding], facts: Facts) -> bool:

@@ -86,6 +86,7 @@ class PolledCluster(Scene):
         self.members = {name: Member(name, number) for number, name in enumerate("abcde"[:size], 1)}
         self.load = _Load()
         self._seconds = 0
+        self._scraped_s: dict[str, int] = {}
         for name in self.members:
             self.connect(name, Phase.CONNECTING if name in connecting else Phase.LIVE)
         self.run(calm_s)
@@ -191,7 +192,9 @@ class PolledCluster(Scene):
         }
         uptime_s = self._seconds - member.started_s
         interval_ms = 2_000 if self._seconds else None
-        return metrics.Scrape(member.took_ms, values, interval_ms, uptime_s, has_restarted=uptime_s < 2)
+        has_restarted = uptime_s < 2 or member.started_s > self._scraped_s.get(member.name, member.started_s)
+        self._scraped_s[member.name] = self._seconds
+        return metrics.Scrape(member.took_ms, values, interval_ms, uptime_s, has_restarted=has_restarted)
 
     @property
     def found(self) -> list[tuple[str, str]]:

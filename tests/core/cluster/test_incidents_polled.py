@@ -117,3 +117,14 @@ def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: 
         cluster.run(2)
     assert [one.nodes for one in cluster.state.health.findings if one.cause == "slow_writes"] == [troubled]
     assert (("slow_network", "abc") in cluster.found) == (not failed)
+
+
+def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_later() -> None:
+    cluster = PolledCluster(calm_s=10)
+    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(28)
+    cluster.change("c", started_s=30)
+    cluster.connect("c")
+    cluster.run(40)
+    (stop,) = cluster.incidents
+    assert (stop.cause, ((stop.until_ns or 0) - stop.since_ns) / NS) == ("stopped", 22)
