@@ -348,7 +348,7 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
     last = [mark(over_ns, _last_mark(incident, rule))] if rule.ends and over_ns is not None else []
     marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()
     if outage is not None and outage.shortest_ns:
-        where = "" if outage.is_proved else "on the observed members"
+        where = "by this time" if outage.is_proved else "on the observed members, by this time"
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
         again = "There was a leader again" if incident.is_logged and outage.is_leaderless else again
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):

@@ -48,6 +48,8 @@ _AXIS_MAXIMA: Final = (1, 1.6, 2, 3, 4, 5, 6, 8, 10)
 """Maximum values for an axis. Half of each is a round number too."""
 _MIN_WIDTH: Final = 0.15
 """In percent. A shorter part of a lane gets this width, or joins the one before if that looks the same."""
+_NAMED_WIDTH: Final = 2
+"""In percent. A time without a leader that is this wide has a name, although that is wider."""
 Array = npt.NDArray[np.float64]
 Range = tuple[int, int]
 """The start, and the end, which is not included."""
@@ -120,7 +122,8 @@ def add_bar(
     since_ns, last = times[0], bars[-1] if bars else None
     if last is not None and last.kind == kind and abs(x - last.x - last.width) < _MIN_WIDTH:
         x, since_ns, length = last.x, bars.pop().since_ns, ""
-    text = name if kind in ("leader", "lost", "affected") else ""
+    is_named = kind in ("leader", "lost", "affected") or (kind == "candidate" and end - x >= _NAMED_WIDTH)
+    text = name if is_named else ""
     title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {length or duration_text(times[1] - since_ns)}"
     width = round(max(end - x, _MIN_WIDTH), 2)
     bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns))

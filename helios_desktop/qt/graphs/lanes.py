@@ -24,6 +24,7 @@ from helios_desktop.core.model.formatting import TimeStyle, count_text, date_tim
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.graph import visible_off_spans
 from helios_desktop.qt.graphs.graph_painter import Look
@@ -63,13 +64,17 @@ class Lane(NamedTuple):
 
 
 class Caption(NamedTuple):
-    """Words above a lane from `left` on: the first of `texts` that ends before `right` and covers no other words."""
+    """Words above a lane from `left` on: the first of `texts` that ends before `right` and covers no other words.
+
+    can_begin_earlier: the words begin before `left` if they need the room
+    """
 
     left: float
     right: float
     texts: Sequence[str]
     colour: QColor
     fill: QColor
+    can_begin_earlier: bool = False
 
 
 class Lanes:
@@ -162,7 +167,8 @@ class Lanes:
         for left, right, one in boxes(lane.roles, self._scale, _precedence):
             if one.role is Role.CANDIDATE and one.reachability not in LOST:
                 draw_dashes(painter, left, 0, right - left, theme.warning, 2)
-                yield Caption(left, right, (self._state.role_text(one.role),), theme.warning_text, theme.background)
+                texts, is_notable = (self._state.role_text(one.role),), one.until_ns - one.since_ns >= NS
+                yield Caption(left, right, texts, theme.warning_text, theme.background, can_begin_earlier=is_notable)
             elif one.role is Role.UNKNOWN and one.reachability is Reachability.UNKNOWN:
                 _draw_unknown(painter, theme, left, right)
             else:
@@ -343,8 +349,8 @@ def _draw_captions(painter: QPainter, px: int, captions: Sequence[Caption], widt
     for caption in sorted(captions, key=lambda one: (math.isfinite(one.right), one.left)):
         for text in caption.texts:
             width, left = measure_text(text, px), caption.left + _GAP_PX * bool(caption.left)
-            if math.isinf(caption.right):
-                left = min(left, width_px - width)
+            if math.isinf(caption.right) or caption.can_begin_earlier:
+                left = max(0, min(left, min(caption.right, width_px) - width - 1))
             if left + width <= caption.right and all(left > end or left + width < start for start, end in taken):
                 painter.fillRect(QRectF(left - 2, -px - 5, width + 4, px + 2), caption.fill)  # hides a marker
                 draw_text(painter, left, -px / 2 - 4, text, caption.colour, px)

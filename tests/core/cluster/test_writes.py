@@ -105,3 +105,11 @@ def test_cluster_is_not_healthy_while_a_status_is_overdue() -> None:
     health = cluster.state.health
     assert health.level is Health.UNKNOWN
     assert "c has not responded for 3" in health.detail
+
+
+def test_members_that_wait_alike_are_all_named() -> None:
+    cluster = PolledCluster()
+    cluster.change("a", responds=False)
+    cluster.change("bc", commits=False)
+    cluster.run(6)
+    assert cluster.state.health.detail.endswith("Each of b and c gets nothing from its leader.")

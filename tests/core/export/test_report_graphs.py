@@ -71,6 +71,6 @@ def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
     for kind, since_s, until_s in (("candidate", 0, 10), ("candidate", 10, 20), ("leader", 20, 20.001)):
         add_bar(bars, kind, (int(since_s * NS), int(until_s * NS)), SPAN, Clock(UTC, *SPAN), kind)
     assert [(bar.kind, bar.x, bar.width, bar.text) for bar in bars] == [
-        ("candidate", 0, 3.33, ""),
+        ("candidate", 0, 3.33, "candidate"),
         ("leader", 3.33, 0.15, "leader"),
     ]

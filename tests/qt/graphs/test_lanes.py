@@ -79,3 +79,17 @@ def test_each_leader_that_has_room_is_named_by_its_short_name(
     monkeypatch.setattr("helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(arguments[3]))
     leading(lanes_of([(0, 0), (500, 1), (502, 0), (530, 1)], 1_000), None)
     assert written == ["a, term 1", "a", "b, term 4"]
+
+
+@pytest.mark.parametrize(("lasted_ns", "expected"), [(3 * NS, ["candidate"]), (NS // 100, [])])
+def test_short_time_without_a_leader_is_named_unless_it_is_only_the_vote(
+    qapp: QApplication, monkeypatch: pytest.MonkeyPatch, lasted_ns: int, expected: list[str]
+) -> None:
+    written: list[str] = []
+    monkeypatch.setattr("helios_desktop.qt.graphs.lanes.draw_text", lambda *arguments: written.append(arguments[3]))
+    roles = ((Role.FOLLOWER, 0), (Role.CANDIDATE, 500 * NS), (Role.FOLLOWER, 500 * NS + lasted_ns))
+    spans = tuple(RoleSpan(role, 2, since_ns, Reachability.REACHABLE) for role, since_ns in roles)
+    state, lanes = ClusterState(role_spans={NAMES[0]: spans}, now_ns=1_000 * NS), Lanes()
+    lanes.update([Period(0, state.now_ns, state, SeriesStore(), ())], assess(state), TimeScale(0, state.now_ns, WIDTH))
+    leading(lanes, lanes.lanes[0])
+    assert written == expected

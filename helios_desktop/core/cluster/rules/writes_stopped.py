@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Writes
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.sentences import members_text
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -14,6 +15,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
             facts.leadership.leader if facts.leadership.leader in verdict.blocked else min(verdict.blocked, default="")
         )
         text = f"{node} {verdict.blocked[node]}." if node else "The cluster is not applying any writes."
+        alike = [other for other, why in verdict.blocked.items() if why == verdict.blocked[node]]
+        if node != facts.leadership.leader and len(alike) > 1:
+            text = f"Each of {members_text(sorted(alike))} {verdict.blocked[node]}."
         yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
 
 
