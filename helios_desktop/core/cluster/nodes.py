@@ -1,13 +1,14 @@
 """The last known figures of each member: indices, lag, latency and uptime."""
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from itertools import takewhile
 from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.evidence import Evidence
-from helios_desktop.core.cluster.health import MemberHealth
-from helios_desktop.core.cluster.state import NodeState, observers_by_node
+from helios_desktop.core.cluster.health import LOST, MemberHealth
+from helios_desktop.core.cluster.state import NodeState, RoleSpan, observers_by_node
 from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.report import MemberReport
 
@@ -30,7 +31,7 @@ def collect_nodes(
         if observer is not None:
             report = observer.report
             status = None if report.status is None else report.status.value
-            uptime = None if _may_have_restarted(report) else report.uptime
+            uptime = None if _may_have_restarted(report, state.role_spans.get(node, ())) else report.uptime
             found = replace(
                 found,
                 term=report.present_term,
@@ -53,11 +54,14 @@ def collect_nodes(
     return state.nodes if nodes == state.nodes else nodes
 
 
-def _may_have_restarted(report: MemberReport) -> bool:
-    """Return whether the last uptime is overdue, and from an earlier connection than the last status."""
+def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
+    """Return whether the member was lost after its last uptime, or that is overdue and from an earlier connection."""
     uptime, status = report.uptime, report.status
     if uptime is None or status is None:
         return False
+    later = takewhile(lambda one: one.since_ns >= uptime.at_ns, reversed(roles))
+    if any(one.reachability in LOST and one.since_ns < status.at_ns for one in later):
+        return True
     return uptime.observation.epoch < status.observation.epoch and status.at_ns - uptime.at_ns > _UPTIME_DUE_NS
 
 

@@ -54,7 +54,7 @@ _RESTORE: Final = (
 CHECK_DISK: Final = Step(
     "Check the disk of {node} for errors.",
     "A power loss damages files if the disk confirms writes that are only in its cache.",
-    ON_HOST + "journalctl -t kernel -p warning",
+    ON_HOST + "journalctl -k -p warning",
 )
 
 

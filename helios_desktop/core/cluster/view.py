@@ -65,6 +65,12 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
         state = _with_restart(
             state, MemberChange("restarted", new.node or "", new.restart.value.after_ns, state.now_ns)
         )
+    elif old.started_ns is None and new.started_ns is not None:
+        # The member was lost before the monitor first reached it, so there is no earlier uptime to compare with.
+        for incident in state.open_incidents:
+            is_lost = incident.cause in ("unreachable", "stopped") and new.node in incident.nodes
+            if is_lost and incident.since_ns < new.started_ns.value:
+                state = _with_restart(state, MemberChange("restarted", new.node or "", incident.since_ns, state.now_ns))
     has_status = new.status is not old.status and new.status is not None
     if has_status and not after.capabilities.has_hindsight:
         state = suspect_data_loss(state, before, after)

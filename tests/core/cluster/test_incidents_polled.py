@@ -128,3 +128,13 @@ def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_l
     cluster.run(40)
     (stop,) = cluster.incidents
     assert (stop.cause, ((stop.until_ns or 0) - stop.since_ns) / NS) == ("stopped", 22)
+
+
+def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() -> None:
+    cluster = PolledCluster(calm_s=4, connecting="c")
+    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(26)
+    cluster.change("c", started_s=26)
+    cluster.connect("c")
+    cluster.run(40)
+    assert [(one.cause, one.nodes) for one in cluster.incidents] == [("stopped", ("c",))]

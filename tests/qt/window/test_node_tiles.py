@@ -10,7 +10,7 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
-from helios_gateway.simulation.engine.faults import Partition, Stop
+from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from tests.qt.scene import Story
 from tests.qt.simulated import SimulatedStory
 
@@ -104,3 +104,16 @@ def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
     live.sent_subscribe("node1", ALL_TOPICS)
     nodes.refresh()
     assert link.isHidden()
+
+
+async def test_uptime_of_the_old_process_is_not_shown_after_a_stop() -> None:
+    made = SimulatedStory()
+    await made.run(31)
+    node = made.leader
+    await made.fault(Stop(node))
+    await made.run(11)
+    await made.fault(Start(node))
+    for _second in range(12):
+        await made.run(1)
+        state = made.story.monitor.state
+        assert state.health.members[node].is_lost or (state.nodes[node].uptime_ns or 0) <= 13 * 10**9

@@ -11,13 +11,11 @@ from helios_desktop.core.model.sentences import members_text
 def _find(facts: Facts) -> Iterator[Finding]:
     verdict = facts.writes
     if verdict.writes is Writes.STOPPED and facts.leadership.exists is not False:
-        node = (
-            facts.leadership.leader if facts.leadership.leader in verdict.blocked else min(verdict.blocked, default="")
-        )
-        text = f"{node} {verdict.blocked[node]}." if node else "The cluster is not applying any writes."
-        alike = [other for other, why in verdict.blocked.items() if why == verdict.blocked[node]]
-        if node != facts.leadership.leader and len(alike) > 1:
-            text = f"Each of {members_text(sorted(alike))} {verdict.blocked[node]}."
+        leader, blocked = facts.leadership.leader or "", verdict.blocked
+        node = leader if leader in blocked else min(blocked, default="")
+        alike = sorted(other for other, why in blocked.items() if why == blocked[node])
+        who = f"Each of {members_text(alike)}" if node != leader and len(alike) > 1 else node
+        text = f"{who} {blocked[node]}." if node else "The cluster is not applying any writes."
         yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
 
 
