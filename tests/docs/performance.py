@@ -47,7 +47,7 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
 4. The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it simulates and
    records its first ten minutes, which is about half of the time.
 5. A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it
-   draws each second, and costs over twice as much.
+   draws each second, and costs more.
 6. Eight hours of the demo at 50×: growth of allocated memory in the last two.
 7. A recorded week of three etcd members, compared with a start of the window without a recording.
 8. The journal of three calm nodes: two virtual hours, scaled to a day.
