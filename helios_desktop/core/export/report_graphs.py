@@ -49,7 +49,7 @@ _AXIS_MAXIMA: Final = (1, 1.6, 2, 3, 4, 5, 6, 8, 10)
 _MIN_WIDTH: Final = 0.15
 """In percent. A shorter part of a lane gets this width, or joins the one before if that looks the same."""
 _NAMED_WIDTH: Final = 2
-"""In percent. A time without a leader that is this wide has a name, although that is wider."""
+"""In percent. A time without a leader gets a label from this width on, even if the label is wider."""
 Array = npt.NDArray[np.float64]
 Range = tuple[int, int]
 """The start, and the end, which is not included."""

@@ -81,7 +81,7 @@ KILLED: Final = history(
 )
 
 
-def test_loss_of_the_leader_is_not_put_into_the_mouth_of_a_member() -> None:
+def test_loss_of_the_leader_is_not_attributed_to_a_member() -> None:
     (lost,) = (event for event in folded(KILLED)[1] if event.type == "leader_lost")
     assert (lost.observer, "later log lines show" in summary(lost)) == ("", True)
 
