@@ -5,7 +5,7 @@ import os
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
-from typing import ClassVar, Final, TextIO
+from typing import Any, ClassVar, Final, TextIO
 
 from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.system.terminal import unescaped
@@ -124,9 +124,14 @@ def _line_input(descriptor: int, *, echoes: bool) -> Iterator[None]:
         modes[_LOCAL_MODES] &= ~(termios.ECHO | termios.ECHONL)
         # After Ctrl-Z and `fg`, the terminal would show the secret.
         modes[_CHARACTERS][termios.VSUSP] = os.fpathconf(descriptor, "PC_VDISABLE")
-    termios.tcsetattr(descriptor, termios.TCSAFLUSH, modes)
+    _discard_input_and_set(descriptor, modes)
     try:
         yield
     finally:
         with suppress(termios.error):  # the terminal was closed
-            termios.tcsetattr(descriptor, termios.TCSAFLUSH, before)
+            _discard_input_and_set(descriptor, before)
+
+
+def _discard_input_and_set(descriptor: int, modes: list[Any]) -> None:
+    termios.tcflush(descriptor, termios.TCIFLUSH)  # Linux's TCSAFLUSH misses keys that the driver still holds
+    termios.tcsetattr(descriptor, termios.TCSAFLUSH, modes)

@@ -100,6 +100,15 @@ async def test_a_withdrawn_question_leaves_nothing_for_the_shell(terminal: Termi
     assert os.read(terminal.stream.fileno(), 100) == b"ls\n"
 
 
+async def test_a_long_paste_leaves_nothing_for_the_shell(terminal: Terminal) -> None:
+    """The terminal takes 4 KiB at a time. The rest waits in its driver, as any key does for a moment."""
+    answer = terminal.ask(PASSPHRASE)
+    await terminal.type_after("passphrase", b"hunter2\n" * 700)
+    assert await answer == "hunter2"
+    await terminal.type_after("", b"ls\n")
+    assert os.read(terminal.stream.fileno(), 100) == b"ls\n"
+
+
 async def test_output_waits_for_the_answer(terminal: Terminal) -> None:
     answer = terminal.ask(HOST_KEY)
     await terminal.type_after("(yes/no) ")
