@@ -172,7 +172,7 @@ def _absence(moment: Moment, member: MemberHealth) -> str:
     node = moment.state.nodes[member.id]
     if member.is_lost:
         cause = "Not taking part" if member.label in ("", member.lost_text) else member.label
-        return cause if member.since_ns is None else f"{cause} since {time_text(member.since_ns, None)}"
+        return cause if member.took_part_ns is None else f"{cause} since {time_text(member.took_part_ns, None)}"
     if member.role is Role.UNKNOWN and (node.is_stale or not moment.is_live):
         return "No data" if node.reported_ns is None else f"No data for {age_text(moment.now_ns - node.reported_ns)}"
     return ""

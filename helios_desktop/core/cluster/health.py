@@ -73,8 +73,9 @@ class MemberHealth(Struct, frozen=True, gc=False):
     """What is known about one member at present.
 
     role:     LEADER only for the leader of the cluster; a learner stays one while it is lost
-    since_ns: for a lost member: the last time at which it is known to have taken part; None if there is none
+    since_ns: since when it is lost; None if it is not, or if that is unknown
     label:    what is wrong with it, in a few words, such as `Probably stopped` or `Slow disk`; "" if nothing is
+    is_begin_seen: False if it was never seen to take part, so that it may have been lost long before `since_ns`
     """
 
     id: str
@@ -83,6 +84,12 @@ class MemberHealth(Struct, frozen=True, gc=False):
     reason: Reason | None = None
     since_ns: int | None = None
     label: str = ""
+    is_begin_seen: bool = True
+
+    @property
+    def took_part_ns(self) -> int | None:
+        """For a lost member: the last time at which it is known to have taken part; None if there is none."""
+        return self.since_ns if self.is_begin_seen else None
 
     @property
     def is_lost(self) -> bool:

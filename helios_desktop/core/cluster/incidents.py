@@ -284,15 +284,19 @@ class _Grouping:
             since_ns=since_ns,
             phrases=finding.phrases,
             severity=Severity.NOTICE,
-            is_begin_seen=_is_begin_seen(finding, since_ns, state),
+            is_begin_seen=_is_begin_seen(finding, since_ns, self._facts),
             is_logged=state.has_hindsight,
         )
 
 
-def _is_begin_seen(finding: Finding, since_ns: int, state: ClusterState) -> bool:
+def _is_begin_seen(finding: Finding, since_ns: int, facts: Facts) -> bool:
     """Return whether it began at `since_ns`: the monitor watched before that, and would have found it earlier."""
+    state = facts.state
     if state.has_hindsight:
         return finding.since_ns is not None
+    is_loss = any(clue.kind == LOST_CLUE for clue in finding.clues)
+    if is_loss and any(not one.is_begin_seen for node, one in facts.members.items() if node in finding.nodes):
+        return False
     first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=since_ns)
     watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
     if finding.since_ns is None:
@@ -300,7 +304,6 @@ def _is_begin_seen(finding: Finding, since_ns: int, state: ClusterState) -> bool
         is_gradual = RULES[finding.cause].disturbs or finding.cause == "slow_writes"
         return not is_gradual and since_ns >= watched_ns + TOGETHER_NS
     # A lost member is known to have taken part until then.
-    is_loss = any(clue.kind == LOST_CLUE for clue in finding.clues)
     return since_ns > first_ns and (is_loss or not watched_ns - NS <= since_ns < watched_ns + _FOUND_NS)
 
 

@@ -28,8 +28,19 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
     members = {}
     for node, listed in evidence.state.members.items():
         member = _keep_lost(_assess(node, evidence, leadership), evidence)
+        if member.is_lost and _is_lost_from_start(node, evidence):
+            member = replace(member, is_begin_seen=False)
         members[node] = replace(member, role=Role.LEARNER) if listed.is_learner else member
     return members
+
+
+def _is_lost_from_start(node: str, evidence: Evidence) -> bool:
+    """Return whether the member was there before the monitor, and has never been seen to take part."""
+    state = evidence.state
+    if (before := state.health.members.get(node)) is not None and before.is_lost:
+        return not before.is_begin_seen
+    is_older = not state.has_hindsight and not evidence.has_joined(node, evidence.now_ns)
+    return is_older and all(one.reachability is not Reachability.REACHABLE for one in state.role_spans.get(node, ()))
 
 
 def _member(

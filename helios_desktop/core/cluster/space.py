@@ -102,10 +102,13 @@ def fullest(facts: Facts) -> tuple[float, str]:
     return max(shares, default=(0.0, ""))
 
 
-def _forecast(report: MemberReport, span_ns: int) -> _Forecast | None:
+def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _Forecast | None:
     """Return when the database is full if it grows as in that time. New data first fills the gaps in the file."""
     latest = report.measurements[-1]
     rise = steady_rise(report.trend, lambda one: one.used_bytes, span_ns)
+    if rise is None and is_open:
+        # Frequent compactions can hide a growth for a while. It is not over as long as the file keeps growing.
+        rise = steady_rise(report.trend, lambda one: one.size_bytes, span_ns)
     if rise is None or latest.used_bytes is None or not latest.quota_bytes:
         return None
     return _Forecast(rise, round(max(0, latest.quota_bytes - latest.used_bytes) / rise.per_ns))
@@ -119,7 +122,7 @@ def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
     if grown * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota - used:
         return None  # the usual case, which must be cheap
     for span_ns, horizon_ns in _HORIZONS_NS.items():
-        found = _forecast(report, span_ns)
+        found = _forecast(report, span_ns, is_open=is_open)
         if found is None or found.left_ns > margin * horizon_ns:
             continue
         if is_open or not _may_be_undone(report, found, span_ns):

@@ -361,7 +361,8 @@ def _member_events(before: ClusterState, after: ClusterState, observation: Obser
         shown_by = None if member.reason is None else member.reason.evidence
         if member.is_lost and lost_ns is None and member.reason is not None:
             body = NodeReach(node, f"it{member.reason.text.removeprefix(node).removesuffix('.')}", after.now_ns)
-            yield replace(inferred("node_unreachable", node, body, observation, shown_by), after_ns=member.since_ns)
+            event = inferred("node_unreachable", node, body, observation, shown_by)
+            yield replace(event, after_ns=member.took_part_ns)
         elif member.reachability is Reachability.REACHABLE and lost_ns is not None:
             event = inferred("node_reachable", node, NodeReach(node, "", lost_ns), observation, shown_by)
             yield replace(event, after_ns=None)

@@ -90,7 +90,8 @@ class NodeDetails(DetailsPage):
         sentence = state.role_text(member.role).capitalize() if member.reason is None else member.reason.text
         if member.is_lost and member.label and member.label.lower() != member.reachability.value:
             sentence += f" Cause: {member.label[:1].lower()}{member.label[1:]}."
-        last_seen = "" if member.since_ns is None else f"It last took part {age_text(now_ns - member.since_ns)} ago."
+        last_ns = member.took_part_ns
+        last_seen = "" if last_ns is None else f"It last took part {age_text(now_ns - last_ns)} ago."
         findings = [
             paragraph("", one.text) for one in view.health.findings if node.id in one.nodes and one.text not in sentence
         ]

@@ -105,7 +105,7 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     if member.is_lost:
         word = member.lost_text
         cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
-        since = f"{cause} {_since_text(member.since_ns, now_ns, times)}".strip()
+        since = f"{cause} {_since_text(member.took_part_ns, now_ns, times)}".strip()
         behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""
         return Tile(node.id, "cross", word, cause=_joined(since, behind), is_lost=True)
     is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN

@@ -138,3 +138,14 @@ def test_first_uptime_of_a_member_shows_that_it_started_during_its_incident() ->
     cluster.connect("c")
     cluster.run(40)
     assert [(one.cause, one.nodes) for one in cluster.incidents] == [("stopped", ("c",))]
+
+
+@pytest.mark.parametrize("calm_s", [0, 10])
+def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int) -> None:
+    cluster = PolledCluster(calm_s=calm_s, connecting="" if calm_s else "c")
+    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(15)
+    (incident,) = cluster.incidents
+    (event,) = (one for one in cluster.events if one.type == "node_unreachable")
+    assert incident.is_begin_seen == bool(calm_s)
+    assert cluster.state.health.members["c"].took_part_ns == event.after_ns == (incident.since_ns if calm_s else None)

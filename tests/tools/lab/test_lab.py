@@ -11,7 +11,8 @@ from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run, replay
 from tests.tools.lab.slowed import slowed
 from tests.tools.lab.table import course, result_of
 
-RUNS: Final = (*FAULTS, "too-many-requests-on-a-busy-machine", "mtu-black-hole-seen-late")
+RUNS: Final = sorted({*FAULTS, *(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}"))})
+"""One of each fault, and other runs of them that once showed a mistake."""
 SLOW_MISTAKES: Final = {
     # A member is blocked for too short a time to be seen twice. Its silence and its links are then two incidents.
     "mtu-black-hole-seen-late": ["late: 2 incidents instead of 1"],

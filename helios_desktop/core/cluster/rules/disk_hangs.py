@@ -51,7 +51,10 @@ def _standstill_in_term(facts: Facts, report: MemberReport) -> list[Measurement]
 
 
 def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
-    if not report.statuses or report.statuses[-1].has_leader is False:
+    if not report.statuses:
+        # Its status can time out from the start. Only a member that has a leader keeps writes for so long.
+        return report.timed_out is not None and all(one.pending for one in still)
+    if report.statuses[-1].has_leader is False:
         return False
     if len(facts.members) == 1:
         since_ns = unchanged(report, lambda one: one.applied_index)[0].at_ns

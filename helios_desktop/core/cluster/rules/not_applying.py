@@ -22,7 +22,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if any(one.is_defragmenting or one.is_receiving_snapshot for one in facts.evidence.measurements(node)[-2:]):
             continue
         behind = unchanged(report, lambda one: one.unapplied > 0)
-        if facts.incident(node, "overload") and behind[0].applied_index != status.applied_index:
+        incident = facts.incident(node)
+        was_overloaded = incident is not None and any(clue.cause == "overload" for clue in incident.clues)
+        if was_overloaded and behind[0].applied_index != status.applied_index:
             continue  # it still advances, in long steps
         stuck = unchanged(report, lambda one: (one.applied_index, one.unapplied > 0))
         if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= facts.evidence.paced(_STUCK_NS):

@@ -10,11 +10,8 @@ from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts):
-        if (
-            facts.evidence.capabilities.is_own_process
-            and member.id in facts.evidence.valid
-            and member.reason is not None
-        ):
+        reports = member.id in facts.evidence.valid or facts.evidence.measurements(member.id)
+        if facts.evidence.capabilities.is_own_process and reports and member.reason is not None:
             yield loss(member, member.reason.text)
 
 

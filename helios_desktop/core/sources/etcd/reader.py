@@ -308,7 +308,9 @@ def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation)
             old_uptime_ns=None if known is None else known.at_ns - known.value,
             new_uptime_ns=None if started_ns is None else at_ns - started_ns,
         )
-        report = replace(report, statuses=(), measurements=(), data_hashes=(), started_ns=None, uptime=None)
+        # The metrics show a restart only after the new process has sent its first statuses.
+        own = tuple(one for one in report.statuses if one.after_ns > (started_ns or at_ns) + NS)
+        report = replace(report, statuses=own, measurements=(), data_hashes=(), started_ns=None, uptime=None)
         report = replace(report, round_trips={}, restart=Sourced(restart, observation))
     elif known is not None and started_ns is not None and abs(known.value - started_ns) <= _UPTIME_TOLERANCE_NS:
         started_ns = min(known.value, at_ns)
