@@ -17,7 +17,7 @@ import pytest
 PATIENCE_S = 60
 OPEN, CLOSE = b"\x1b[?1049h", b"\x1b[?1049l"
 PROGRAM = """
-import asyncio, signal, sys
+import asyncio, os, signal, sys
 from dataclasses import replace
 from helios_desktop.__main__ import main
 from helios_desktop.cli.prompt import prompt_at
@@ -42,6 +42,8 @@ async def show(_source, _for_s, _since_ns):
 
 if sys.argv[1:] == ["scripted"]:
     window._show_in_terminal = show
+if "IN_BACKGROUND" in os.environ:
+    os.tcgetpgrp = lambda _descriptor: os.getpgrp() + 1
 sys.exit(main())
 """
 
@@ -97,6 +99,13 @@ def test_demo_is_shown_in_ascii_without_colours_until_ctrl_c(tmp_path: Path) -> 
         assert terminal.process.wait(PATIENCE_S) == 130
         assert terminal.output.isascii()
         assert not re.search(rb"\x1b\[(\d+;)*([34][0-8]|9\d)[;m]", terminal.output)
+
+
+def test_background_job_says_why_it_prints_plain_text(tmp_path: Path) -> None:
+    with started(tmp_path, "--demo", IN_BACKGROUND="1") as terminal:
+        terminal.type_after(b"with timeout, add --foreground.")
+        terminal.type_after(b"is leader")
+        assert OPEN not in terminal.output
 
 
 def test_question_of_ssh_gets_the_terminal_and_the_view_returns(tmp_path: Path) -> None:

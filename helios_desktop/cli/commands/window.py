@@ -31,6 +31,10 @@ from helios_desktop.core.system.system_libraries import (
 )
 from helios_desktop.core.system.version import PROGRAM, version_line
 
+_NO_KEYS: Final = (
+    "Printing plain text, because this command does not have the terminal to itself. For the full view, run it in the "
+    "foreground, without redirections; with timeout, add --foreground."
+)
 WITHOUT_TERMINAL_S: Final = 30.0
 """How long `--or-terminal` runs without a terminal."""
 _SIZE: Final = re.compile(r"(\d{2,5})[x×](\d{2,5})", re.ASCII)
@@ -206,7 +210,13 @@ def _has_files(source: GivenSource) -> bool:
 
 
 def _has_terminal() -> bool:
-    return is_interactive(sys.stdin, sys.stderr) and sys.stdout.isatty() and os.environ.get("TERM") != "dumb"
+    """Return whether the terminal view is possible. If a terminal shows the output, but it is not, say why."""
+    if not sys.stdout.isatty() or os.environ.get("TERM") == "dumb":
+        return False
+    can_read = is_interactive(sys.stdin, sys.stderr)
+    if not can_read:
+        click.echo(f"{PROGRAM}: {_NO_KEYS}", err=True)
+    return can_read
 
 
 def _why_no_window() -> str:
