@@ -294,6 +294,8 @@ def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: 
         return Statement(what, "Otherwise no interruption was seen.")
     if incident.new_leader or any(one.kind == ELECTED_CLUE for one in incident.clues):
         return Statement("No interruption was seen.", "A short pause during the election could have been missed.")
+    if not incident.is_begin_seen:
+        return Statement("Unknown before it was first seen.", "Writes continued after that.")
     return Statement("Writes have continued so far." if is_lasting else "Writes continued.")
 
 

@@ -245,6 +245,8 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     unknown = WriteVerdict(blocked=blocked)
     if leadership.exists is False or not evidence.valid or _is_history_outdated(evidence, blocked):
         return unknown
+    if quiet_ns <= _MAX_GAP_NS and _ended_with_leader(evidence, leadership.leader or ""):
+        return unknown
     if _is_warming_up(evidence):
         return replace(unknown, text="The next reports will show whether writes work.")
     active = [node for node in evidence.valid if not members[node].is_lost and not evidence.has_no_leader(node)]
@@ -318,6 +320,15 @@ def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool
     if highest is None or not statuses:
         return False
     return all(one.after_ns > highest.at_ns and 0 < (one.progress or 0) < highest.value for one in statuses)
+
+
+def _ended_with_leader(evidence: Evidence, leader: str) -> bool:
+    """Return whether the leader's status is overdue, and no write is known to have come after its last one."""
+    observer = evidence.observers.get(leader)
+    if observer is None or observer.last_status_ns is None or leader in evidence.valid:
+        return False
+    due_ns = observer.last_status_ns + observer.capabilities.status_period_ns
+    return all(rise.after_ns < due_ns for rise in evidence.state.writes.rises)
 
 
 def _is_warming_up(evidence: Evidence) -> bool:

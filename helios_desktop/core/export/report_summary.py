@@ -141,7 +141,7 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
         title = _capitalised(incident.outage.phrase) + incident.outage.among(len(summary.outages))
     elif any(one.incident.slow_s > _BRIEF_S for one in summary.incidents):
         title = "Writes were slow"
-    elif all(one.incident.wrote for one in summary.incidents):
+    elif all(one.incident.wrote and one.incident.is_begin_seen for one in summary.incidents):
         title = "Writes continued"
     else:
         title = "No outage was seen"

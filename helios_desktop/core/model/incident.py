@@ -248,7 +248,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         if self.slow_s >= NOTICEABLE_S:
             return "Writes were slow or failed." if self.has_failed_writes else "Writes were slow."
         is_proved = self.wrote and self.outage is None and self.unknown_s < NOTICEABLE_S and self.new_leader is None
-        return "Writes continued." if is_proved else ""
+        return "Writes continued." if is_proved and self.is_begin_seen else ""
 
     @property
     def cause_text(self) -> str:

@@ -147,5 +147,5 @@ def test_a_loss_has_a_time_only_if_the_member_was_seen_to_take_part(calm_s: int)
     cluster.run(15)
     (incident,) = cluster.incidents
     (event,) = (one for one in cluster.events if one.type == "node_unreachable")
-    assert incident.is_begin_seen == bool(calm_s)
+    assert incident.is_begin_seen == bool(calm_s) == (incident.writes_text == "Writes continued.")
     assert cluster.state.health.members["c"].took_part_ns == event.after_ns == (incident.since_ns if calm_s else None)

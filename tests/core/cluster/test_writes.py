@@ -113,3 +113,13 @@ def test_members_that_wait_alike_are_all_named() -> None:
     cluster.change("bc", commits=False)
     cluster.run(6)
     assert cluster.state.health.detail.endswith("Each of b and c gets nothing from its leader.")
+
+
+@pytest.mark.parametrize("are_applied", [False, True])
+def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_ones(are_applied: bool) -> None:
+    cluster = PolledCluster()
+    del cluster.epochs["a:1"]  # its status is missing, but its peers do not miss it yet
+    cluster.run(1)
+    cluster.load.per_second *= are_applied
+    cluster.run(2)
+    assert cluster.state.health.writes is (Writes.WORKING if are_applied else Writes.UNKNOWN)
