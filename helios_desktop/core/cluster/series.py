@@ -640,6 +640,10 @@ def catch_up_s(lag: Sampled, at_s: float) -> float | None:
     return float(values[-1]) / -slope if slope < 0 else None
 
 
+SUMMED_UP_S: Final = 7.5
+"""A sample sums up at most this much time before it: one and a half status periods."""
+
+
 def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
     """Return the longest part of a time in which samples are missing after the first one; 0 if none are.
 

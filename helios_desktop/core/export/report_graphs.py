@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.health import LOST
 from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.cluster.role_history import role_intervals
 from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import SeriesKey, SeriesStore, longest_gap_s
+from helios_desktop.core.cluster.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.model.formatting import Clock, amount_text, bytes_text, duration_text, latency_text
@@ -312,7 +312,10 @@ class ReportGraph(NamedTuple):
 def graph(
     key: str, curves: Curves, state: ClusterState, colours: Mapping[str, MemberColour], during: Range | None
 ) -> ReportGraph | None:
-    """Draw a graph; None without data. The usual value is the median before `during`, the time of an incident."""
+    """Draw a graph; None without data.
+
+    during: the time of an incident. The extreme is that within it, as in the window, and the usual value that before it
+    """
     shown, found = GRAPH_KINDS[key], curves.of(key)
     if not found:
         return None
@@ -320,9 +323,10 @@ def graph(
     scale = Scale.of(
         np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]]), can_be_log=shown.unit == "ms"
     )
-    first = 0 if during is None else min(COLUMNS - 1, int(percent(during[0], curves.span) / 100 * COLUMNS))
+    ends_ns = curves.span if during is None else (during[0], during[1] + round(SUMMED_UP_S * NS))
+    first, last = (min(COLUMNS - 1, int(percent(at_ns, curves.span) / 100 * COLUMNS)) for at_ns in ends_ns)
     is_low = shown.is_low_bad and during is not None
-    since, before = (lows if is_low else highs)[:, first:], highs[:, : first if during else COLUMNS]
+    since, before = (lows if is_low else highs)[:, first : last + 1], highs[:, : first if during else COLUMNS]
     since, before = since[np.isfinite(since)], before[np.isfinite(before)]
     lines: list[DrawnLine] = []
     for series, curve in found:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.series import Sampled, longest_gap_s
+from helios_desktop.core.cluster.series import SUMMED_UP_S, Sampled, longest_gap_s
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.cluster.subscriptions import off_spans
 from helios_desktop.core.model.event import Gap
@@ -247,11 +247,10 @@ class GraphRow:
         unseen_s = 0.0
         for one in self.lines:
             times_s, values, _breaks_s = one.visible
-            # A sample sums up the time before it.
-            is_within = (times_s >= since_s) & (times_s <= until_s + POINTER_REACH_S)
+            is_within = (times_s >= since_s) & (times_s <= until_s + SUMMED_UP_S)
             if is_within.any():
                 at = int(np.where(is_within, sign * values, -np.inf).argmax())
-                before, after = values[times_s < since_s], values[times_s > until_s + POINTER_REACH_S]
+                before, after = values[times_s < since_s], values[times_s > until_s + SUMMED_UP_S]
                 # The first sample after that time can still sum up a part of it.
                 usual = before if len(before) else after[1:]
                 usual_value = median(usual) if len(usual) else math.nan

@@ -5,7 +5,19 @@ from datetime import UTC
 import numpy as np
 import pytest
 
-from helios_desktop.core.export.report_graphs import COLUMNS, Bar, Curve, Scale, add_bar, spread, time_ticks
+from helios_desktop.core.cluster.series import Series, SeriesKey, SeriesStore
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.report_graphs import (
+    COLUMNS,
+    Bar,
+    Curve,
+    Curves,
+    Scale,
+    add_bar,
+    graph,
+    spread,
+    time_ticks,
+)
 from helios_desktop.core.model.formatting import Clock
 
 NS = 1_000_000_000
@@ -74,3 +86,14 @@ def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
         ("candidate", 0, 3.33, "candidate"),
         ("leader", 3.33, 0.15, "leader"),
     ]
+
+
+def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
+    series, store, curves = Series(), SeriesStore(), Curves(SPAN, ["commit_rate"])
+    for time_s, value in (10, 30), (25, 20), (32, 14), (80, 5):
+        series.append(time_s, value, origin="", is_after_gap=False)
+    store.put(SeriesKey("commit_rate", ""), series)
+    curves.add(store)
+    drawn = graph("commit_rate", curves, ClusterState(), {}, (20 * NS, 30 * NS))
+    assert drawn is not None
+    assert drawn.extreme.split() == ["14", "/s"]
