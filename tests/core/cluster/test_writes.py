@@ -117,7 +117,7 @@ def test_members_that_wait_alike_are_all_named() -> None:
 
 @pytest.mark.parametrize("are_applied", [False, True])
 def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_ones(are_applied: bool) -> None:
-    cluster = PolledCluster()
+    cluster = PolledCluster(calm_s=11)  # it ends with metrics, which are current for longer than a status
     del cluster.epochs["a:1"]  # its status is missing, but its peers do not miss it yet
     cluster.run(1)
     cluster.load.per_second *= are_applied
