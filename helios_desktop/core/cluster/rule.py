@@ -115,6 +115,7 @@ class Rule:
     graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
     refutes:    a cause of a lower rank that it replaces in an incident, unless it is only probable
     can_see:    whether the present reports of a member would show it. Without that, an incident is not resolved
+    is_detail_of_one: its detail is about one member, so a finding about several has none
     is_planned: it looks like maintenance: a calm line, without an alert
     disturbs:   writes that are slow or stopped while it lasts are its effect, however long it has lasted
     is_permanent: it cannot be undone. Its incident only expires
@@ -144,6 +145,7 @@ class Rule:
     graphs: Sequence[Graph | str] = ()
     refutes: str = ""
     can_see: Callable[[Facts, str], bool] = takes_part
+    is_detail_of_one: bool = False
     is_planned: bool = False
     disturbs: bool = False
     is_permanent: bool = False
@@ -216,6 +218,8 @@ class Rule:
 
     def describe(self, found: Finding) -> Finding:
         """Return the finding with the sentences for its members."""
+        if self.is_detail_of_one and len(found.nodes) > 1:
+            found = replace(found, detail="")
         words = sentence_words(found.nodes, found.detail, is_probable=found.is_probable)
         active, resolved = self.active.format_map(words), self.resolved.format_map(words)
         active, resolved = active.removesuffix(" ()"), resolved.removesuffix(" ()")  # nothing was measured

@@ -41,6 +41,15 @@ class ProcessEnd(Enum):
     REFUSING = "{name} refused the connections of its peers."
 
 
+_DETAILS: Final = {
+    ProcessEnd.CRASHED: "crashed",
+    ProcessEnd.KILLED: "killed or crashed",
+    ProcessEnd.MACHINE_LOST: "machine probably lost",
+    ProcessEnd.UNNOTICED: "no shutdown logged",
+}
+"""For the ends that “stopped” alone would make sound deliberate."""
+
+
 @dataclass(slots=True, eq=False)
 class Downtime:
     """A time in which a member did not run.
@@ -73,6 +82,7 @@ class Downtime:
             until_ns=None if self.until_ns == NEVER else self.until_ns,
             text=self.ending.value.format(name=name),
             lines=tuple(entry.line for entry in self.evidence),
+            detail=_DETAILS.get(self.ending, ""),
             is_lost=True,
             is_probable=is_seen_by_peers,
             is_begin_seen=self.ended[1] - self.ended[0] < _EXACT_NS,

@@ -44,7 +44,8 @@ def led(second: float, leader: str, term: int, members: Sequence[str] = NAMES) -
 def fault(cause: str, members: str, since: float, until: float | None, *, is_lost: bool = True) -> LoggedFault:
     line = LogLine("b.log", 77, at(since), "warn", "sign", {"took": "2s"})
     until_ns = None if until is None else at(until)
-    return LoggedFault(cause, tuple(members), at(since), until_ns, "It is so.", (line,), is_lost, detail="much")
+    detail = "" if cause == "stopped" else "much"
+    return LoggedFault(cause, tuple(members), at(since), until_ns, "It is so.", (line,), is_lost, detail=detail)
 
 
 def outage(since: float, until: float, *, is_proved: bool = True, is_refused: bool = False) -> LoggedOutage:
@@ -209,3 +210,10 @@ def test_damaged_observation_is_counted_and_ignored(conclusion: str) -> None:
     damaged = Observation("a", 1, at(31 * DAY_S), Kind.LOG, f'{{"conclusion":{conclusion}}}')
     state, _events = fold(folded(history())[0], damaged)
     assert (state.observers["a"].malformed, state.health.leader, state.health.findings) == (1, "a", ())
+
+
+def test_how_a_process_ended_is_said_only_of_that_member() -> None:
+    killed = replace(fault("stopped", "b", 100, 120), detail="killed or crashed")
+    assert summaries(history(faults=[killed])) == ["b was stopped for 20 s (killed or crashed)"]
+    (both,) = summaries(history(faults=[killed, fault("stopped", "c", 100, 120)]))
+    assert both == "b and c were stopped for 20 s"
