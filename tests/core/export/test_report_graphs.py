@@ -92,7 +92,7 @@ def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
     series, store, curves = Series(), SeriesStore(), Curves(SPAN, ["commit_rate"])
     for time_s, value in (10, 30), (25, 20), (32, 14), (80, 5):
         series.append(time_s, value, origin="", is_after_gap=False)
-    store.put(SeriesKey("commit_rate", ""), series)
+    store.put(SeriesKey("commit_rate", "", "value", ""), series)
     curves.add(store)
     drawn = graph("commit_rate", curves, ClusterState(), {}, (20 * NS, 30 * NS))
     assert drawn is not None
