@@ -49,6 +49,7 @@ venv:
 
 demo:
 	@packaging/make-venv.sh demo $(VENV) $(LOCK)
+	@echo "Starting the demo …"
 	@$(VENV)/bin/python -m helios_desktop --demo --or-terminal
 
 server:

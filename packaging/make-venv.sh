@@ -42,7 +42,7 @@ fi
 # The environment only grows: each purpose leaves its lock there when it is done.
 part=$venv/$purpose$qt.lock
 if [ ! -f "$part" ]; then
-    echo "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. This takes a minute or two, once …"
+    printf '%s' "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. This takes a minute or two, once "
     [ -n "$qt" ] && filter=/dev/null || filter=packaging/without-qt.sed
     compile=--compile
     case $purpose in
@@ -53,9 +53,12 @@ if [ ! -f "$part" ]; then
         compile=--no-compile # it starts sooner if Python compiles only the modules that it imports
         ;;
     esac >"$part.new"
-    pip_install $compile --require-hashes --requirement "$part.new" \
-        || fail "The locked packages could not be installed: $(grep -m 1 '^ERROR' "$log" || tail -n 1 "$log") (details in $log)"
-    mv "$part.new" "$part"
+    # A dot every two seconds. A background job ignores Ctrl-C, so it watches this script.
+    while sleep 2 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do printf .; done &
+    pip_install $compile --require-hashes --requirement "$part.new" && mv "$part.new" "$part"
+    kill $!
+    echo
+    [ -f "$part" ] || fail "The locked packages could not be installed: $(grep -m 1 '^ERROR' "$log" || tail -n 1 "$log") (details in $log)"
 fi
 
 described=$(cksum <pyproject.toml)
