@@ -45,6 +45,8 @@ class ViewContext(QObject):
     """The user clicked on "Turned off", which opens the subscriptions."""
     incident_requested = Signal(object)
     """Any part emits this with an `Incident` of the shown cluster, open or over, and the window shows it."""
+    file_written = Signal(str, object)
+    """The user has saved a file: the sentence that says so, and its `Path`."""
     incident_changed = Signal()
     """The window shows another incident, or none."""
     story_changed = Signal()

@@ -48,7 +48,7 @@ class HistoryController:
         self.history = HistoryBar(view, graph_range)
         self.replay_controller = ReplayController(host, window, tasks, show=show, event_reached=event_reached, say=say)
         self.notes_controller = NotesController(window, tasks, say=say, changed=self.history.reload, go=self.go_to_note)
-        self.saving = SaveController(window, tasks, say, saved)
+        self.saving = SaveController(window, tasks, say, saved, view.file_written.emit)
         self.comparison_controller = ComparisonController(window, tasks, view.theme, inspected)
         controls = self.history.controls
         controls.play_toggled.connect(self.replay_controller.toggle_play)

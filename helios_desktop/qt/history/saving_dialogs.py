@@ -110,11 +110,21 @@ _WriteFrom = Callable[[Path, Span, Path, Progress, IsCancelled], Awaitable[str]]
 
 
 class SaveController:
-    """Opens the dialogs. `say` shows an error if there is nothing to save; `saved` is called with a new recording."""
+    """Opens the dialogs.
+
+    say:     shows an error if there is nothing to save
+    saved:   is called with a new recording; written: with the result of each dialog, see `WritingDialog`
+    """
 
     def __init__(
-        self, window: QWidget, tasks: Tasks, say: Callable[[str], None], saved: Callable[[Path], None]
+        self,
+        window: QWidget,
+        tasks: Tasks,
+        say: Callable[[str], None],
+        saved: Callable[[Path], None],
+        written: Callable[[str, Path], object],
     ) -> None:
+        self._written = written
         self._window = window
         self._saved = saved
         self._tasks = tasks
@@ -177,6 +187,7 @@ class SaveController:
         path, write = default_path(source, kind.suffix), partial(write_from, history)
         dialog = SaveDialog(kind, choices, path, write, self._tasks, self._window)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+        dialog.written.connect(self._written)
         dialog.open()
         return dialog
 

@@ -95,6 +95,7 @@ class ExportDialog(WritingDialog):
         self.preview_note = make_label(kind="faint")
         self.size_note = make_label(kind="dim")
         self.copy = QPushButton("Copy")
+        self.written.connect(view.file_written)
         self._build(view)
         self._changed()
 

@@ -1,12 +1,11 @@
-"""A dialog that writes a file in the background, and shows the progress and the result."""
+"""A dialog that writes a file in the background, and shows the progress, or why it failed."""
 
 import re
 from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QFileInfo, QStandardPaths, QUrl
-from PySide6.QtGui import QDesktopServices
+from PySide6.QtCore import QFileInfo, QStandardPaths, Signal
 from PySide6.QtWidgets import (
     QFileDialog,
     QFormLayout,
@@ -20,7 +19,6 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, moment
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.tasks import Tasks
@@ -51,8 +49,10 @@ class WritingDialog(ModalDialog):
     """A dialog that writes a file in `tasks`. Open it with `open()`; it cannot be closed while it writes.
 
     Subclasses fill it with `lay_out`. `make_writer` returns the function that writes the file as selected.
-    Afterwards, *Open* shows the file in the program that the system has for it.
     """
+
+    written = Signal(str, object)
+    """The sentence of the result, and the `Path` of the file. The dialog closes then."""
 
     def __init__(
         self, title: str, path: Path, make_writer: Callable[[], Write], tasks: Tasks, parent: QWidget | None
@@ -67,9 +67,7 @@ class WritingDialog(ModalDialog):
         self.progress = QProgressBar()
         self.message = make_note()
         self.write = QPushButton("Save")
-        self.cancel = QPushButton("Close")
-        self.open_file = QPushButton("Open")
-        self._written: Path | None = None
+        self.cancel = QPushButton("Cancel")
         self._browse = QPushButton("Choose…")
 
     def reject(self) -> None:
@@ -113,9 +111,7 @@ class WritingDialog(ModalDialog):
         add_row(form, "File", self.path, file)
         self.body.setSpacing(PAD)
         self.body.addLayout(stacked(form, *parts, self.message, spacing=PAD))
-        self.add_buttons(self.cancel, self.open_file, self.write, left=(*left, self.progress))
-        self.open_file.hide()
-        self.open_file.clicked.connect(self._open_written)
+        self.add_buttons(self.cancel, self.write, left=(*left, self.progress))
         self.path.textChanged.connect(self._path_changed)
         self._browse.clicked.connect(self.choose_file)
         self.cancel.clicked.connect(self.reject)
@@ -126,21 +122,16 @@ class WritingDialog(ModalDialog):
         sentence, kind = "No file was written.", "problem"
         try:
             sentence, kind = await write(path, self._show_progress, lambda: self._is_cancelled), "dim"
-            # Not every system has a program for recordings. They are in the list of recent ones instead.
-            self._written = None if path.suffix == RECORDING_SUFFIX else path
         except WritingError as error:
             sentence, kind = str(error), "dim" if error.is_cancelled else "problem"
             if self._is_cancelled and not error.is_cancelled:  # reading the recording was interrupted
                 sentence, kind = "Cancelled; no file was written.", "dim"
+        else:
+            self.written.emit(sentence, path)
+            self.accept()
         finally:
             self._set_writing(is_writing=False)
             self._show_message(sentence, kind=kind)
-
-    def _open_written(self) -> None:
-        if self._written is not None and not QDesktopServices.openUrl(
-            QUrl.fromLocalFile(str(self._written.absolute()))
-        ):
-            self._show_message(f"Cannot open {self._written}: no program is set for this file type.", kind="problem")
 
     def _show_progress(self, done: float) -> None:
         self.progress.setValue(round(done * _PROGRESS_STEPS))
@@ -151,14 +142,9 @@ class WritingDialog(ModalDialog):
             choice.setEnabled(not is_writing)
         self.progress.setVisible(is_writing)
         self.progress.setValue(0)
-        self.cancel.setText("Cancel" if is_writing else "Close")
         if is_writing:
-            self._written = None
             self._show_message("")
             self.cancel.setFocus()
-        self.open_file.setVisible(self._written is not None)
-        if self._written is not None:
-            self.open_file.setFocus()
 
     def _show_message(self, sentence: str, *, kind: str = "dim") -> None:
         self.message.setText(sentence)

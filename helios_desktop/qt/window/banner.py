@@ -1,17 +1,18 @@
-"""A row below the header for a problem that needs attention: its cause, the next step, and details to copy."""
+"""A row below the header for a problem, with its cause, the next step and details to copy; or for a saved file."""
 
 import html
 import textwrap
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QPointF, Qt, Signal
-from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
+from PySide6.QtCore import QPointF, Qt, QTimer, QUrl, Signal
+from PySide6.QtGui import QDesktopServices, QFont, QGuiApplication, QPainter, QPaintEvent
 from PySide6.QtWidgets import QHBoxLayout, QLabel, QLineEdit, QSizePolicy, QWidget
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.observation import Cause, Phase
@@ -35,6 +36,8 @@ from helios_desktop.qt.wording.connection_text import (
 
 _ADDRESSES_PX: Final = 320
 _MAX_REMARKS_LENGTH: Final = 400
+_WRITTEN_MS: Final = 20_000
+"""How long a saved file is shown. It would hide a problem."""
 
 
 class Banner(QWidget):
@@ -53,6 +56,8 @@ class Banner(QWidget):
         self._view = view
         self._problems = ProblemTracker()
         self._notice = ""
+        self._written: tuple[str, Path] | None = None
+        self._written_timer = QTimer(self, singleShot=True, interval=_WRITTEN_MS)
         self._remarks: tuple[str, ...] = ()
         self._level = Health.DEGRADED
         self._shown = ("", "")
@@ -66,10 +71,12 @@ class Banner(QWidget):
         self.addresses = QLineEdit()
         self.add = FlatButton("Add")
         self.copy = FlatButton("Copy details")
+        self.open_file = FlatButton("Open")
         self.dismiss = FlatButton("Dismiss")
-        self._buttons = (self.reconnect, self.sign_in, self.add, self.copy, self.dismiss)
+        self._buttons = (self.reconnect, self.sign_in, self.add, self.copy, self.open_file, self.dismiss)
         self._build()
         view.source_changed.connect(self._on_source_changed)
+        view.file_written.connect(self._on_written)
         view.appearance_changed.connect(self.refresh)
 
     @property
@@ -79,12 +86,28 @@ class Banner(QWidget):
 
     def say(self, sentence: str) -> None:
         """Show a failure of the program until it is dismissed."""
-        self._notice = sentence
+        self._notice, self._written = sentence, None
         self.refresh()
 
     def reset_problems(self) -> None:
         """Forget earlier connection problems, for example after a jump in a replay."""
         self._problems = ProblemTracker()
+
+    def _on_written(self, sentence: str, path: Path) -> None:
+        self._written = sentence, path
+        self._written_timer.start()
+        self.refresh()
+
+    def _hide_written(self) -> None:
+        self._written = None
+        self.refresh()
+
+    def _open_written(self) -> None:
+        if self._written is not None:
+            _, path = self._written
+            if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path.absolute()))):
+                self._notice = f"Cannot open {path}: no program is set for this file type."
+            self._hide_written()
 
     def _on_source_changed(self) -> None:
         self.reset_problems()
@@ -103,7 +126,13 @@ class Banner(QWidget):
             self._set_aside = recording.set_aside
             self._notice = set_aside_text(recording.set_aside, had_earlier_format=recording.had_earlier_format)
         problem = self._find_problem()
-        if self._notice:
+        if self._written is not None:
+            sentence, path = self._written
+            # Not every system has a program for recordings. They are in the list of recent ones instead.
+            self._show(
+                Health.HEALTHY, "", sentence, *[self.open_file] * (path.suffix != RECORDING_SUFFIX), self.dismiss
+            )
+        elif self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
         elif self._remarks and problem is None:
             self._show_remarks()
@@ -185,10 +214,10 @@ class Banner(QWidget):
         if text != self.label.text():
             self.label.setText(text)
             self.setAccessibleName(f"{cause} {step}".strip())
-        for button in (self.reconnect, self.sign_in, self.add, self.dismiss):
+        for button in (self.reconnect, self.sign_in, self.add, self.open_file, self.dismiss):
             button.setVisible(button in offered)
         self.addresses.setVisible(self.add in offered)
-        self.copy.setHidden(self.add in offered)
+        self.copy.setHidden(self.add in offered or level is Health.HEALTHY)
         for button in self._buttons:
             button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
         self.show()
@@ -204,6 +233,9 @@ class Banner(QWidget):
         draw_symbol(painter, symbol, QPointF(MARGIN + ICON_PX / 2, self.height() / 2), colour)
 
     def _dismiss(self) -> None:
+        if self._written is not None:
+            self._hide_written()
+            return
         if not self.addresses.isHidden():
             self._dismissed.add(self._only_gateway)
         if not self._notice:
@@ -223,6 +255,8 @@ class Banner(QWidget):
         self.addresses.setAccessibleName("Addresses of the other gateways")
         self.addresses.setMinimumWidth(_ADDRESSES_PX)
         self.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(plain_numbers(self._details)))
+        self.open_file.clicked.connect(self._open_written)
+        self._written_timer.timeout.connect(self._hide_written)
         self.dismiss.clicked.connect(self._dismiss)
         row = QHBoxLayout(self)
         row.setContentsMargins(MARGIN + ICON_PX + PADDING, 5, MARGIN, 5)

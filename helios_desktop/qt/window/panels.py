@@ -118,7 +118,7 @@ class Panels(QWidget):
     def add_actions(self, commands: Commands) -> None:
         """Add the buttons below the explanation of the health and below the details of an event."""
         for page in (self.why, self.inspector):
-            page.add_action("Create report…", commands["recording.report"])
+            page.add_action("Incident report…", commands["recording.report"])
             page.add_button("Copy as text", page.copy_text)
             page.add_action("Bookmark", commands["notes.bookmark"])
 

@@ -64,13 +64,12 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     dialog.path.setText(str(target))
     dialog.write.click()
     assert dialog.is_writing
-    await until(lambda: not dialog.is_writing)
-    assert dialog.message.text().startswith("Saved ")
+    await until(lambda: window.panels.banner.text.startswith("Saved "))
+    assert not window.panels.banner.open_file.isVisible()
     assert [one.path for one in recent_recordings(settings)] == [target]
     replay = await open_replay(target, story.monitor.config)
     window.show_replay(replay)
     assert window.windowTitle().startswith("REPLAY")
-    dialog.reject()
 
 
 async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path, until: Until) -> None:
@@ -91,7 +90,6 @@ async def test_selected_range_is_the_default(window: MainWindow, story: Story, t
     assert extent.last_ns is not None
     assert strip.selected_range[0] <= extent.first_ns <= extent.last_ns < strip.selected_range[1]
     assert 0 < extent.observations < all_there_is.observations
-    dialog.reject()
 
 
 async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: Until) -> None:
@@ -99,10 +97,11 @@ async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: U
     dialog = dialog_of(window)
     dialog.path.setText(str(tmp_path / "report.html"))
     dialog.start()
-    await until(lambda: not dialog.is_writing)
-    assert dialog.message.text().startswith("Report saved"), dialog.message.text()
+    await until(lambda: window.panels.banner.text.startswith("Report saved"))
     assert (tmp_path / "report.html").read_bytes().lower().startswith(b"<!doctype html>")
-    dialog.reject()
+    assert not any(one.isVisible() for one in window.findChildren(SaveDialog))
+    window.panels.banner.dismiss.click()
+    assert "Report saved" not in window.panels.banner.text
 
 
 async def test_cancel_stops_saving_and_leaves_no_file(
@@ -120,7 +119,6 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     dialog.path.setText(str(tmp_path / "x.helios"))
     dialog.start()
     await asyncio.sleep(0)
-    assert dialog.cancel.text() == "Cancel"
     assert not dialog.write.isEnabled()
     assert dialog.progress.isVisible()
     QTest.keyClick(dialog, Qt.Key.Key_Escape)
@@ -202,16 +200,16 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     await until(lambda: window.view.story is not None)
     window.commands["recording.report"].trigger()
     dialog = dialog_of(window)
-    assert (chosen_in(dialog), dialog.open_file.isVisible()) == ("Around this incident", False)
+    assert chosen_in(dialog) == "Around this incident"
     dialog.path.setText(str(tmp_path / "report.html"))
     dialog.start()
-    await until(dialog.open_file.isVisible)
+    banner = window.panels.banner
+    await until(banner.open_file.isVisible)
     assert window.view.story is not None
     assert f"<h1>{window.view.story.title}" in (tmp_path / "report.html").read_text()
-    dialog.open_file.click()
+    banner.open_file.click()
     assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
-    assert dialog.message.text().startswith("Cannot open ")
-    dialog.reject()
+    assert banner.text.startswith("Cannot open ")
     export = window.findChildren(TimelinePanel)[0].open_export()
     assert export is not None
     assert export.scope.name.startswith("This incident and the time around it, ")

@@ -146,15 +146,15 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     await until(dialog.write.isEnabled)
+    written = QSignalSpy(dialog.written)
     dialog.start()
-    assert dialog.cancel.text() == "Cancel"
     await settled()
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     assert lines[0]["type"] == "meta"
     assert lines[0]["filter"]["hidden_types"] == sorted(INCIDENT_EVENTS.hidden_types)
     assert [line["summary"] for line in lines[1:]] == ["p0 added", "p2 added"]
-    assert dialog.message.text() == f"Exported 2 events to {path}"
-    assert dialog.isVisible()
+    assert written.at(0)[0] == f"Exported 2 events to {path}"
+    assert not dialog.isVisible()
 
 
 async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
@@ -186,9 +186,10 @@ async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Re
     dialog.formats.buttons[Format.FRAMES].click()
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
+    written = QSignalSpy(dialog.written)
     dialog.start()
     await settled()
-    assert dialog.message.text() == f"Exported 121 raw messages to {path}"
+    assert written.at(0)[0] == f"Exported 121 raw messages to {path}"
 
 
 async def test_missing_folder_is_reported_inline_and_can_be_retried(

@@ -88,7 +88,6 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
     written, expected = read_page(target.read_text(encoding="utf-8")), report(path)
     assert written.one("h1").text == expected.one("h1").text != "No data"
     assert written.one("footer").text == expected.one("footer").text
-    dialog.reject()
 
 
 async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:

@@ -92,7 +92,7 @@ TARGETS: Final = {
     _START_NODE: Target(_button("Start node"), ("cluster.demo",)),
     "a custom metric": Target(_metrics, ("cluster.demo", "size")),
     "Copy as text": Target(_button("Copy as text"), ("cluster.demo", "incident")),
-    "Create report": Target(_button("Create report"), ("cluster.demo", "incident")),
+    "Incident report": Target(_button("Incident report"), ("cluster.demo", "incident")),
     "the copy button of a command": Target(_links("command:"), ("cluster.demo", "size", "incident")),
     "a piece of evidence": Target(_links("raw:"), ("cluster.demo", "size", "incident")),
     "a choice of the Connect dialog": Target(
