@@ -56,7 +56,7 @@ class Address:
 
     def __post_init__(self) -> None:
         if self.is_ssh:
-            is_valid = _is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= _MAX_PORT
+            is_valid = is_ssh_host(self.host) and _SSH_USER.fullmatch(self.user) and 0 <= self.port <= _MAX_PORT
             if not is_valid or (self.path and not (self.path.startswith("/") and self.ssh_target[1])):
                 raise AddressError(_INVALID_SSH)
 
@@ -156,14 +156,14 @@ def _is_host(host: str) -> bool:
     return not has_zone or _HOST_NAME.fullmatch(zone) is not None
 
 
-def _is_ssh_host(host: str) -> bool:
-    """`ssh` puts the host into the shell commands of its configuration, and expands a `%` in it."""
+def is_ssh_host(host: str) -> bool:
+    """Return whether it is safe. `ssh` puts the host into the shell commands of its configuration, and expands `%`."""
     return ("%" not in host and _is_host(host)) if ":" in host else _SSH_HOST.fullmatch(host) is not None
 
 
 def _split_ssh_location(text: str) -> tuple[str, int]:
     match = _SSH_LOCATION.fullmatch(text)
-    if match is None or not _is_ssh_host(match[1] or match[2] or "") or not 0 < int(match[3] or 1) <= _MAX_PORT:
+    if match is None or not is_ssh_host(match[1] or match[2] or "") or not 0 < int(match[3] or 1) <= _MAX_PORT:
         raise AddressError(_INVALID_SSH)
     return match[1] or match[2], int(match[3] or 0)
 

@@ -346,7 +346,7 @@ class SshRoute:
             files = ("", "", "") if found is None else (found.ca_file, found.cert_file, found.key_file)
             address = replace(address, scheme="https") if self.is_encrypted else address
             options = etcdctl_options(address, *files, skips_verify=tls.skips_verify)
-        host, settings = site.machine.address.host, site.machine.overrides
+        host, settings = site.machine.for_user
         return ToolAccess(options, host, site.needs_sudo, settings, site.is_local, self._has_own_files)
 
     async def close(self) -> None:

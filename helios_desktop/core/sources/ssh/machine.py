@@ -12,7 +12,7 @@ from typing import ClassVar, Final
 from weakref import WeakValueDictionary
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address, jump_hosts_text
+from helios_desktop.core.sources.address import Address, is_ssh_host, jump_hosts_text
 from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, needs_user
 from helios_desktop.core.sources.source import Endpoint
@@ -98,6 +98,7 @@ class SshMachine:
         self._machines = machines
         self._master: Master | None = None
         self._settings: dict[str, str] = {}
+        self._own_name = ""
         self._logging_in = asyncio.Lock()
         self._sudo_password: str | None = None
 
@@ -153,20 +154,33 @@ class SshMachine:
         self._machines.questions.declined.clear()
 
     @property
-    def overrides(self) -> dict[str, str]:
-        """The settings of ssh that the login adds to those of the host. `Address` has checked their values."""
-        values = {"User": self.address.user, "Port": self.address.port, "HostName": self.peer}
-        values["HostKeyAlias"] = self.peer if "hostkeyalias" in self._settings else ""
+    def for_user(self) -> tuple[str, dict[str, str]]:
+        """The host and the additional settings with which the user's own ssh gets the same login."""
+        return self._own_name or self.address.host, self._overrides("" if self._own_name else self.peer)
+
+    def _overrides(self, peer: str) -> dict[str, str]:
+        """Return the settings of ssh that the login adds to those of the host. `Address` has checked their values."""
+        values = {"User": self.address.user, "Port": self.address.port, "HostName": peer}
+        values["HostKeyAlias"] = peer if "hostkeyalias" in self._settings else ""
         values["ProxyJump"] = jump_hosts_text(self._machines.jump_hosts)
         return {name: str(value) for name, value in values.items() if value}
 
-    def _destination(self, *options: str) -> tuple[str, ...]:
-        return (*options, *(f"-o{name}={value}" for name, value in self.overrides.items()), "--", self.address.host)
+    def _destination(self, own_name: str = "") -> tuple[str, ...]:
+        overrides = self._overrides("" if own_name else self.peer)
+        return (*(f"-o{name}={value}" for name, value in overrides.items()), "--", own_name or self.address.host)
 
-    async def _read_settings(self) -> dict[str, str]:
+    async def _find_own_name(self, master: Master) -> str:
+        """Return the host name or the address of a peer if ssh has the same settings for it as for this login."""
+        with contextlib.suppress(CallError):
+            for name in filter(is_ssh_host, (*(await master.query("uname -n | cut -d. -f1"))[:1], self.peer)):
+                if await self._read_settings(name) | {"host": ""} == self._settings | {"host": ""}:
+                    return name
+        return ""
+
+    async def _read_settings(self, own_name: str = "") -> dict[str, str]:
         output = bytearray()
         process = Process(output.extend)
-        await process.start(("ssh", "-G", "-T", *self._destination()))
+        await process.start(("ssh", "-G", "-T", *self._destination(own_name)))
         await process.finish(QUERY_TIMEOUT_S)
         if process.exit_code:
             raise CallError(login_failure(process.errors, process.exit_code))
@@ -213,8 +227,9 @@ class SshMachine:
 
         master = Master(questions.put_nowait)
         try:
-            await master.start(self._destination(*self._options()))
+            await master.start((*self._options(), *self._destination()))
             await run_until_first_end(master.ping(None), answer())
+            self._own_name = await self._find_own_name(master) if self.peer else ""
         except BaseException:
             self._machines.may_ask |= is_waiting
             await master.close()

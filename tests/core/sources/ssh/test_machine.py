@@ -1,6 +1,7 @@
 """Logins and sudo with a real sshd: questions, their answers, and why they fail."""
 
 import asyncio
+import os
 import sys
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -80,6 +81,27 @@ async def test_password_follows_a_member_list_only_to_a_host_key_that_the_user_a
         for machine in machines:
             await become_root(machine)
     assert sum(question.is_secret for question in user.questions) == questions
+
+
+@pytest.mark.parametrize(
+    ("alias", "config", "expected"),
+    [
+        ("cp1", "", ("cp2", {})),
+        ("admin@cp1", "", ("cp2", {"User": "admin"})),
+        ("cp1", "Host cp1\nServerAliveCountMax 9", ("cp1", {"HostName": "cp2"})),
+        ("Prod", "Host {name}\nHostName cp2\nRequestTTY force\nRemoteCommand tmux", ("{name}", {})),
+        ("Prod", "Host {name}\nHostName cp3\nRequestTTY force\nRemoteCommand tmux", ("Prod", {"HostName": "cp2"})),
+    ],
+)
+async def test_user_gets_the_own_name_of_a_peer_only_if_it_gives_the_same_login(
+    laptop: Laptop, alias: str, config: str, expected: tuple[str, dict[str, str]]
+) -> None:
+    name = os.uname().nodename.partition(".")[0]  # the nodes have the host name of this machine
+    laptop.configure(config.format(name=name))
+    laptop.add_node("cp2")
+    async with machines_of(None, f"{alias}>cp2") as (machine,):
+        await machine.log_in()
+        assert machine.for_user == (expected[0].format(name=name), expected[1])
 
 
 async def test_cancelled_password_causes_no_failed_login_and_is_not_asked_again(laptop: Laptop) -> None:
