@@ -18,6 +18,7 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.file_arguments import recording_of_logs
+from helios_desktop.cli.output import ProgressLine
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
 from helios_desktop.core.recordings.time_arguments import Instant
@@ -177,16 +178,20 @@ async def _show_in_terminal(source: GivenSource, for_s: float | None, since_ns: 
     """Show the terminal view. If that is impossible, print each change, for `for_s` seconds or without an end."""
     if _has_files(source):
         return await _show_files_in_terminal(source)
+    has_terminal = _has_terminal()
+    line = ProgressLine(sys.stderr)
+    line.show(f"{PROGRAM}: starting")  # on a busy machine, the imports take seconds
     from helios_desktop.cli.live_cluster import open_cluster  # noqa: PLC0415 - it loads numpy, which would delay --help
     from helios_desktop.cli.overview import show_overview  # noqa: PLC0415 - the same
 
+    if has_terminal:
+        from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
+    line.clear()
     async with open_cluster(source, since=since_ns) as cluster:
         monitor = cluster.make_monitor(None)
         await monitor.run_past()
-        if not _has_terminal():
+        if not has_terminal:
             return await show_overview(monitor, for_s, out=sys.stdout, err=sys.stderr)
-        from helios_desktop.cli.terminal.session import show_terminal_view  # noqa: PLC0415 - only this needs Textual
-
         return await show_terminal_view(monitor, sys.stderr, is_demo=source.cluster.is_demo)
 
 

@@ -125,7 +125,7 @@ async def _main(
         requests = Tasks()
         if start.screenshot is not None:
             window.resize(*start.screenshot.size)
-        window.start_page.expects_demo = start.request.source.is_demo
+        window.start_page.show_demo_starting("requested", is_true=start.request.source.is_demo)
         opened(window)
         window.show()
         try:
@@ -227,8 +227,7 @@ async def _open(start: StartOptions, host: WindowHost) -> None:
     """Show the cluster on the command line."""
     if start.request.source.is_demo:
         problem = await host.start_demo()
-        host.window.start_page.expects_demo = False
-        host.window.start_page.update()
+        host.window.start_page.show_demo_starting("requested", is_true=False)
     else:
         # The window covers the terminal, where a question would go unnoticed.
         ask = None if start.screenshot else host.window.questions.ask

@@ -80,10 +80,7 @@ class StartController:
 
     def refresh(self) -> None:
         """Update the list if other clusters wait for the user to sign in, and say what the page waits for."""
-        is_demo_starting = any(opened.is_running_past for opened in self._host.opened)
-        if is_demo_starting != self.page.is_demo_starting:
-            self.page.is_demo_starting = is_demo_starting
-            self.page.update()
+        self.page.show_demo_starting("simulating", is_true=any(one.is_running_past for one in self._host.opened))
         if self._host.waiting != self._waiting:
             self._list_saved_clusters()
 

@@ -4,7 +4,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import Final
+from typing import Final, Literal
 
 from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
@@ -76,9 +76,7 @@ class StartPage(QWidget):
         self._tasks = tasks
         self._journal_of = journal_of
         self._listed: tuple[object, ...] = ()
-        self.is_demo_starting = False
-        self.expects_demo = False
-        """The command line asks for the demo, whose code is only loaded after the first paint."""
+        self._demo_signs: set[str] = set()
         self.settings = FlatButton("Settings", "settings")
         self.search = FlatButton("Search", "search", "Ctrl K")
         self.connect_all = FlatButton("Connect to all")
@@ -115,12 +113,18 @@ class StartPage(QWidget):
     @property
     def headline(self) -> tuple[str, str]:
         """The headline, and the sentence below it."""
-        if self.is_demo_starting or self.expects_demo:
+        if self._demo_signs:
             return "Starting the demo…", "Simulating its first ten minutes."
         if self.saved_clusters:
             return "Saved clusters", "You are not connected. Each cluster shows its last known state."
         sentence = "See who is leader, what happened, and why. Start with the demo, or with your own cluster."
         return "Watch a Raft cluster", sentence
+
+    def show_demo_starting(self, sign: Literal["requested", "simulating"], *, is_true: bool) -> None:
+        """Offer no choices while the command line has requested the demo, or while its past is being simulated."""
+        if is_true != (sign in self._demo_signs):
+            self._demo_signs ^= {sign}
+            self._arrange()
 
     def take_focus(self) -> None:
         """Give the focus to the default choice."""
@@ -291,7 +295,7 @@ class StartPage(QWidget):
         for number, choice in enumerate(shown):
             choice.setGeometry(round(MARGIN - OUTDENT + number * column), y, round(column) - 8, tall)
         for choice in self._choices:
-            choice.setVisible(choice in shown)
+            choice.setVisible(choice in shown and not self._demo_signs)
         if has_saved:
             self._scroll.setGeometry(0, top, width, y - top - 8)
         else:
@@ -303,7 +307,7 @@ class StartPage(QWidget):
             wanted = max(_EXAMPLE_PX, height // 2)
             top += min(_MAX_GAP, max(12, height - top - wanted))
             self.example.setGeometry(0, top, width, min(wanted, height - top - 8))
-        self.example.setVisible(not has_saved and height - top >= MIN_HEIGHT)
+        self.example.setVisible(not (has_saved or self._demo_signs) and height - top >= MIN_HEIGHT)
 
     def _build(self) -> None:
         for part in (self.settings, self.search, self.connect_all, self.problem, self._scroll, self.example):

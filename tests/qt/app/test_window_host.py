@@ -127,6 +127,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     window, starting = host.window, asyncio.ensure_future(host.start_demo())
     window.show()
     await until(lambda: window.start_page.headline[0] == "Starting the demo…")
+    assert not window.start_page.demo.isVisible()
     assert window.shown is None
     assert await starting is None
     assert window.view.health.headline == "Healthy"
