@@ -32,7 +32,7 @@ help:
 	@echo "make hostile  attack a running gateway in every known way, about a minute"
 	@echo "make hostile-etcd  let a hostile etcd member attack a recorder, and measure what that costs; five minutes"
 	@echo "make soak     run the gateway under a constant load for an hour (HELIOS_SOAK_S), one line per minute"
-	@echo "make chaos    break etcd and its recorder at random; check the alerts (ARGS=--help), then 1 500 clients; twenty minutes"
+	@echo "make chaos    break etcd and its recorder at random; check the alerts (ARGS=--help), then 1 500 clients; half an hour"
 	@echo "make truth    count how often the monitor says something false about a cluster with random faults"
 	@echo "make lab      the same for real etcd members under faults; as root, about a quarter of an hour"
 	@echo "make layouts  rebuild the files and ports of each etcd distribution, and connect to it; about three minutes"

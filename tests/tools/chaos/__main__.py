@@ -35,7 +35,7 @@ def _parse() -> argparse.Namespace:
     parser.add_argument("--rounds", type=int, default=200, help="is rounded up to whole set-ups")
     parser.add_argument("--gateways", type=int, nargs="+", default=[1, 3], help="the set-ups have so many, in turn")
     parser.add_argument("--clusters", type=int, default=4, help="per set-up")
-    parser.add_argument("--jobs", type=int, default=4, help="how many set-ups run at once")
+    parser.add_argument("--jobs", type=int, default=2, help="how many set-ups run at once")
     parser.add_argument("--first", type=int, default=0, help="the number of the first set-up, to repeat one")
     parser.add_argument("--only", default="", help=f"one or two of these, with a comma: {', '.join(RECORDER_FAULTS)}")
     parser.add_argument("--forget", action="store_true", help="delete the notification log at each start: must fail")
