@@ -125,7 +125,7 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
         return f"{text.removesuffix('.')}, and the cluster tolerates {plural(tolerance, 'failure')}."
     if any(one.is_lost for one in facts.members.values()):
         return f"{text} One more failure stops them."
-    return f"{text.removesuffix('.')}, but any failure stops them."
+    return f"{text.removesuffix('.')}, {'and' if facts.writes.writes is Writes.SLOW else 'but'} any failure stops them."
 
 
 def _may_go_on(incident: Incident, facts: Facts) -> bool:

@@ -250,9 +250,8 @@ class _Grouping:
         if now_ns - (incident.until_ns or now_ns) <= _EFFECT_NS and not set(finding.nodes).isdisjoint(incident.nodes):
             return True
         if incident.until_ns is not None:
-            is_erratic = rule.disturbs and rule.is_about_network  # lost packets harm only now and then
-            may_go_on = rule.scope is Scope.EFFECT or (rule.is_planned and rule.scope is Scope.CAUSE) or is_erratic
-            return now_ns - incident.until_ns <= _EFFECT_NS and may_go_on
+            may_go_on = rule.scope is Scope.EFFECT or (rule.is_planned and rule.scope is Scope.CAUSE)
+            return now_ns - incident.until_ns <= _EFFECT_NS and (may_go_on or rule.is_erratic)
         is_lasting = incident.outage is not None and now_ns - (incident.outage.ended_ns or now_ns) <= TOGETHER_NS
         present = [one for one in self.findings.get(incident.key, ()) if one.level is not Health.HEALTHY]
         is_fresh = not present or any((one.since_ns or now_ns) >= now_ns - _EFFECT_NS for one in present)
@@ -331,12 +330,13 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     back_ns = incident.back_ns or max(state.now_ns - incident.lingers_ns, incident.since_ns)
     if any(one.kind == "restarted" and one.node in nodes and one.after_ns > back_ns for one in state.changes):
         back_ns = state.now_ns  # it was down again, too briefly to be seen
-    if rule.disturbs and rule.is_about_network and incident.outage is not None and state.outages:
+    if rule.is_erratic and incident.outage is not None and state.outages:
         back_ns = max(back_ns, state.outages[-1].ended_ns or 0)  # a network that still causes elections is not well
     has_restarted = any(
         one.kind == "restarted" and one.node in nodes and one.at_ns >= incident.since_ns for one in state.changes
     )
-    settle_s = _SETTLE_S[min(incident.times, len(_SETTLE_S)) - 1]
+    times = max(incident.times, 2 if rule.is_erratic and len(nodes) > 1 else 1)  # expect it to come back
+    settle_s = _SETTLE_S[min(times, len(_SETTLE_S)) - 1]
     if incident.times == 1 and is_condition:
         settle_s = _CONDITION_SETTLE_S
     is_settled = state.now_ns - back_ns >= settle_s * NS + incident.lingers_ns

@@ -156,6 +156,11 @@ class Rule:
         if not (self.reads and self.advice):
             raise ValueError(f"the rule {self.name} must say what it reads, and what to do")
 
+    @property
+    def is_erratic(self) -> bool:
+        """Whether it harms only now and then, as lost packets do. A few calm seconds do not show its end."""
+        return self.disturbs and self.is_about_network
+
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Return the findings with their sentences. Those that differ only in their members become one.
 

@@ -119,6 +119,26 @@ def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: 
     assert (("slow_network", "abc") in cluster.found) == (not failed)
 
 
+def test_bad_network_is_not_over_after_a_few_calm_seconds() -> None:
+    cluster = PolledCluster()
+    for pending in (15, 12, 9, 12):
+        cluster.change("c", pending=pending)
+        cluster.run(2)
+    cluster.change("c", pending=0)
+    cluster.run(18)
+    assert [(one.cause, one.until_ns) for one in cluster.incidents] == [("slow_network", None)]
+    cluster.run(30)
+    assert not cluster.state.open_incidents
+
+
+def test_slow_writes_and_no_tolerance_are_no_contrast() -> None:
+    cluster = PolledCluster(size=1)
+    for pending in (15, 12, 9):
+        cluster.change("a", pending=pending, sync_ms=400)
+        cluster.run(2)
+    assert cluster.state.health.text == "a has a slow disk. Writes are slow, and any failure stops them."
+
+
 def test_stop_ends_with_the_start_of_the_process_although_the_monitor_connects_later() -> None:
     cluster = PolledCluster(calm_s=10)
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
