@@ -344,14 +344,17 @@ def graph(
         times_s = np.linspace(curves.span[0] / NS, curves.span[1] / NS, COLUMNS, endpoint=False)
         has_gap = any(longest_gap_s(times_s[one.columns], during[0] / NS, during[1] / NS) for _, one in found)
         word = "lowest seen" if has_gap else "lowest"
+    ticks = [value for value in scale.ticks if not (shown.is_stepped and value % 1)]
     return ReportGraph(
         shown.title,
         shown.extreme_text(float(since.min() if is_low else since.max())) if len(since) else "",
         word,
         usual.format(shown.text(float(np.median(before)))) if len(before) else "",
         lines,
-        [(scale.y(value), shown.text(value) if value else "0") for value in scale.ticks],
-        (scale.y(shown.high), f"high above {shown.text(shown.high)}") if is_high else None,
+        [(scale.y(value), shown.text(value) if value else "0") for value in ticks],
+        (scale.y(shown.high), f"{'slow' if shown.unit == 'ms' else 'high'} above {shown.text(shown.high)}")
+        if is_high
+        else None,
         bool(scale.bottom),
     )
 

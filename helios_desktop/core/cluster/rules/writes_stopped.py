@@ -13,9 +13,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if verdict.writes is Writes.STOPPED and facts.leadership.exists is not False:
         leader, blocked = facts.leadership.leader or "", verdict.blocked
         node = leader if leader in blocked else min(blocked, default="")
-        alike = sorted(other for other, why in blocked.items() if why == blocked[node])
-        who = f"Each of {members_text(alike)}" if node != leader and len(alike) > 1 else node
-        text = f"{who} {blocked[node]}." if node else "The cluster is not applying any writes."
+        alike = sorted(other for other, why in blocked.items() if why == blocked[node] and node not in (other, leader))
+        text = f"{node} {blocked[node]}." if node else "The cluster is not applying any writes."
+        text += f" The same goes for {members_text(alike)}." if alike else ""
         yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
 
 

@@ -101,8 +101,7 @@ def request_remarks(members: Sequence[MemberLines]) -> Iterator[str]:
         part = f"{_count(most)} of them " * (_count(most) < count)
         yield (
             f"The logs show {count_text(count, 'failed TLS handshake')} on {names_text(sorted(rejected))}, "
-            f"{part}{when} UTC. kube-apiserver, port probes and pauses of a member cause these too, "
-            "so act only if a client cannot connect."
+            f"{part}{when} UTC. That is harmless unless a client cannot connect."
         )
 
 
