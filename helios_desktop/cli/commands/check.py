@@ -124,6 +124,8 @@ async def _check_gateways(
             output.write("Comparing the data of all members. This can take minutes.")
         monitor = Monitor(config, now_ns=now_ns, rng=random.SystemRandom())
         return await _compare_data(monitor, output, as_json=options.as_json)
+    if code is ExitCode.SUCCESS and not options.as_json:
+        output.write("No step failed. To see whether the cluster is healthy, leave out “check” and its options.")
     return code
 
 

@@ -167,7 +167,9 @@ async def test_all_gateways_are_checked_and_first_failure_sets_exit_code(run: Ru
     ],
 )
 async def test_check_exit_codes(run: Run, result: CheckResult, code: ExitCode) -> None:
-    assert await run(ScriptedCheck({ONE: [result]}), [ONE], OutputStream(), OutputStream()) == code
+    out = OutputStream()
+    assert await run(ScriptedCheck({ONE: [result]}), [ONE], out, OutputStream()) == code
+    assert ("To see whether the cluster is healthy" in out.getvalue()) == (code is ExitCode.SUCCESS)
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
