@@ -86,7 +86,7 @@ def _history(cluster: ClusterLogs) -> LogHistory:
         steps=tuple(sorted(steps, key=lambda step: step.at_ns)),
         faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)),
         outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
-        remarks=(*cluster.remarks, *request_remarks(members)),
+        remarks=(*cluster.remarks, *request_remarks(members, faults)),
     )
 
 

@@ -86,18 +86,21 @@ def request_faults(
     return found
 
 
-def request_remarks(members: Sequence[MemberLines]) -> Iterator[str]:
+def request_remarks(members: Sequence[MemberLines], faults: Sequence[LoggedFault]) -> Iterator[str]:
     """Yield what the clients suffered at worst, also if that was too little for a fault."""
     waits = [(time_taken_ns(line), member.name) for member in members for line in _waits(member)]
     longest_ns, name = max(waits, default=(0, ""))
     if longest_ns >= NS:
         yield f"The slowest request in the logs took {duration_text(longest_ns)}, on {name}."
-    if rejected := {member.name: lines for member in members if (lines := _rejections(member))}:
+    # A member that comes back finds the connections that its clients have given up meanwhile.
+    lost = FaultTimes(one for one in faults if one.is_lost)
+    unexplained = {one.name: [at for at in _rejections(one) if not _is_during(at, lost, one.name)] for one in members}
+    rejected = {name: lines for name, lines in unexplained.items() if lines}
+    if (count := sum(map(_count, rejected.values()))) >= _MANY_HANDSHAKES:
         # A range from the first to the last one would suggest a fault that lasted so long.
         most = max(chain.from_iterable(in_bursts(lines, _AGAIN_NS) for lines in rejected.values()), key=_count)
         first, last = (date_time_text(at_ns, UTC) for at_ns in (most[0].first_ns, most[-1].last_ns))
         when = f"at {first}" if first == last else f"from {first} to {last}"
-        count = sum(map(_count, rejected.values()))
         part = f"{_count(most)} of them " * (_count(most) < count)
         yield (
             f"The logs show {count_text(count, 'failed TLS handshake')} on {names_text(sorted(rejected))}, "

@@ -77,7 +77,7 @@ def test_busy_cluster_has_only_remarks() -> None:
     lines += [request(300, "30s", -1, "KV/Compact"), request(400, "60s", -1, "Lock/Lock")]
     lines += [rejected(at_s) for at_s in range(2, 900)]
     assert found(lines) == []
-    slowest, handshakes = request_remarks([member(*lines)])
+    slowest, handshakes = request_remarks([member(*lines)], [])
     assert "1.5" in slowest
     assert "898" in handshakes
     assert " UTC. " in handshakes
@@ -90,8 +90,14 @@ def test_starts_of_a_real_kube_apiserver_are_no_fault() -> None:
 
 
 def test_handshakes_have_the_time_at_which_most_of_them_failed() -> None:
-    (remark,) = request_remarks([member(rejected(1), *(rejected(200 + number / 10) for number in range(5)))])
-    assert re.match(r"The logs show 6 failed TLS handshakes on a, 5 of them at \S+ \S+:16:40 UTC", remark)
+    (remark,) = request_remarks([member(rejected(1), *(rejected(200 + number / 10) for number in range(9)))], [])
+    assert re.match(r"The logs show 10 failed TLS handshakes on a, 9 of them at \S+ \S+:16:40 UTC", remark)
+
+
+def test_handshakes_that_fail_as_a_member_comes_back_need_no_remark() -> None:
+    own = member(rejected(1), *(rejected(140 + number / 100) for number in range(47)))
+    assert not list(request_remarks([own], [fault("stopped", "a")]))
+    assert list(request_remarks([own], [fault("stopped", "b")]))
 
 
 def test_cause_explains_the_requests_of_its_time() -> None:
