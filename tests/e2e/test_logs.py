@@ -58,6 +58,9 @@ def test_report_quotes_log_lines_with_file_and_number(shell: Shell, logs: list[s
     name, number = evidence.one("cite").text.split(":")
     line = json.loads((tmp_path / name).read_text(encoding="utf-8").splitlines()[int(number) - 1])
     assert evidence.one("code").text.startswith(line["msg"])
+    quotes = [one.text for one in page.one("ol", class_="events").all("pre")]
+    assert any("became leader at term" in quote for quote in quotes)
+    assert not any("conclusion" in quote for quote in quotes)
     assert "3 files" in section(page, "About the logs").text
     assert not page.all("div", class_="graph")
     assert str(tmp_path) not in page.text

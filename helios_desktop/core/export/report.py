@@ -35,7 +35,7 @@ from helios_desktop.core.model.formatting import (
     latency_text,
     signed_text,
 )
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Observation, quoted_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
@@ -222,12 +222,11 @@ def _counted(count: int, noun: str) -> str:
 
 
 def _shortened(observation: Observation) -> Observation:
-    """Return the observation with at most `MAX_RAW_LENGTH` characters of its text."""
-    omitted = len(observation.text) - MAX_RAW_LENGTH
-    if omitted <= 0:
-        return observation
-    more = f"… {count_text(omitted)} more characters are in the recording."
-    return replace(observation, text=observation.text[:MAX_RAW_LENGTH] + more)
+    """Return the observation with at most `MAX_RAW_LENGTH` characters of what the server said."""
+    text = quoted_text(observation)
+    omitted = len(text) - MAX_RAW_LENGTH
+    more = f"… {count_text(omitted)} more characters are in the recording." if omitted > 0 else ""
+    return replace(observation, text=text[:MAX_RAW_LENGTH] + more)
 
 
 # --- Tables -----------------------------------------------------------------------------------------------------------

@@ -224,6 +224,11 @@ def clock_change(observation: Observation) -> ClockChange | None:
     return _decode_clock_change(observation.text) if observation.text else None
 
 
+def quoted_text(observation: Observation) -> str:
+    """Return what the server said. What is kept of a log line is not its original text, and has our conclusion."""
+    return log_line_text(observation, {}) if observation.kind is Kind.LOG else observation.text
+
+
 def log_line_text(observation: Observation, names: Mapping[str, str]) -> str:
     """Return the message of a log line and its first fields, on one line; "" for any other observation.
 

@@ -27,7 +27,7 @@ from helios_desktop.core.model.formatting import (
     time_text,
 )
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import log_line_text
+from helios_desktop.core.model.observation import Kind, log_line_text
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import EventContext, event_context
 from helios_desktop.core.system.tasks import Tasks
@@ -207,7 +207,7 @@ class EventDetails(DetailsPage):
         for key, observation in messages.items():
             if key != _OWN_MESSAGE and observation is event.observation:
                 continue
-            link, below = self.message(key, observation.text)
+            link, below = ("", "") if observation.kind is Kind.LOG else self.message(key, observation.text)
             who = node_name_of(observation.observer, view.state)
             at = time_text(observation.received_ns, view.times)
             quote = log_line_text(observation, view.state.names_by_id)
