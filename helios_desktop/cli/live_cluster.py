@@ -238,7 +238,6 @@ class EventCounters:
         self._monitor = monitor
         self._since_ns = monitor.now_ns()
         self._messages = 0
-        self._inferred = 0
         self._malformed = 0
         self._lost_connections = 0
 
@@ -247,7 +246,6 @@ class EventCounters:
         if is_message(observation):
             self._messages += 1
         for event in events:
-            self._inferred += event.is_derived
             self._malformed += event.type == "malformed"
             self._lost_connections += event.type == "connection_lost"
             if isinstance(event.body, ClockChange):
@@ -257,11 +255,7 @@ class EventCounters:
         """Return one line with the duration, the counters and the leader, then a line per gateway on data quality."""
         now_ns = self._monitor.now_ns()
         state = self._monitor.state
-        parts = [
-            duration_text(now_ns - self._since_ns),
-            plural(self._messages, "message"),
-            plural(self._inferred, "inferred event"),
-        ]
+        parts = [duration_text(now_ns - self._since_ns), plural(self._messages, "message")]
         if self._malformed:
             parts.append(f"{self._malformed} malformed")
         if self._lost_connections:

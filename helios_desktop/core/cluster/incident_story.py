@@ -345,7 +345,7 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
         root = root_cause(rule.name, incident.clues)
         marks += [mark(since_ns, root.begins if root else "The first member was lost"), mark(later_ns, rule.begins)]
     elif rule.begins:
-        when = f"{'after' if _begins_with_last_report(incident, rule, state) else 'around'} this time"
+        when = "at this time or later" if _begins_with_last_report(incident, rule, state) else "around this time"
         marks.append(mark(since_ns, rule.begins)._replace(more=when * rule.begins.startswith("{nodes}")))
     last = [mark(over_ns, _last_mark(incident, rule))] if rule.ends and over_ns is not None else []
     marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()

@@ -216,7 +216,7 @@ def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_
 
 def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
     story = lab_story("single-killed")
-    assert story.marks[0][1:] == ("n1 stopped responding", "after this time")
+    assert story.marks[0][1:] == ("n1 stopped responding", "at this time or later")
     assert "firewall" not in story.text
 
 
@@ -228,7 +228,7 @@ def test_new_learner_is_called_a_learner() -> None:
 def test_member_that_was_lost_after_a_time_still_worked_then(name: str) -> None:
     truth = lab_incidents(name)[0]
     for story in recorded_stories(name):
-        if story.marks and story.marks[0].more == "after this time":
+        if story.marks and story.marks[0].more == "at this time or later":
             at_s = (story.marks[0].at_ns - truth.zero_ns) / NS
             assert any(-0.3 < mark.at - at_s < 5 for mark in truth.marks), story.text
 
