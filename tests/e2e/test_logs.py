@@ -61,6 +61,8 @@ def test_report_quotes_log_lines_with_file_and_number(shell: Shell, logs: list[s
     quotes = [one.text for one in page.one("ol", class_="events").all("pre")]
     assert any("became leader at term" in quote for quote in quotes)
     assert not any("conclusion" in quote for quote in quotes)
+    cited = {tuple(one.text.split()) for one in page.one("ol", class_="events").all("p")}
+    assert len(cited) == len({words[-1] for words in cited})  # a line has one time
     assert "3 files" in section(page, "About the logs").text
     assert not page.all("div", class_="graph")
     assert str(tmp_path) not in page.text

@@ -35,7 +35,7 @@ from helios_desktop.core.model.formatting import (
     latency_text,
     signed_text,
 )
-from helios_desktop.core.model.observation import Observation, quoted_text
+from helios_desktop.core.model.observation import Observation, as_quoted
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
@@ -201,10 +201,7 @@ def _read_events(reader: JournalReader, event_filter: EventFilter, job: Job) -> 
     counted = job.last_count(search.count())
     rows: list[Event] = []
     for block in search.events():
-        rows += (
-            replace(event, observation=_shortened(event.observation), evidence=tuple(map(_shortened, event.evidence)))
-            for event in block[: MAX_EVENTS - len(rows)]
-        )
+        rows += map(_with_quotes, block[: MAX_EVENTS - len(rows)])
         job.step()
         if len(rows) >= MAX_EVENTS:
             break
@@ -221,12 +218,18 @@ def _counted(count: int, noun: str) -> str:
     return f"{count_text(count)} {noun}{'' if count == 1 else 's'}"
 
 
+def _with_quotes(event: Event) -> Event:
+    """Return the event with each of its messages once in `evidence`, and no other text."""
+    quotes = dict.fromkeys(map(_shortened, event.evidence or (event.observation,)))
+    return replace(event, observation=replace(event.observation, text=""), evidence=tuple(quotes))
+
+
 def _shortened(observation: Observation) -> Observation:
     """Return the observation with at most `MAX_RAW_LENGTH` characters of what the server said."""
-    text = quoted_text(observation)
-    omitted = len(text) - MAX_RAW_LENGTH
+    said = as_quoted(observation, {})
+    omitted = len(said.text) - MAX_RAW_LENGTH
     more = f"… {count_text(omitted)} more characters are in the recording." if omitted > 0 else ""
-    return replace(observation, text=text[:MAX_RAW_LENGTH] + more)
+    return replace(said, text=said.text[:MAX_RAW_LENGTH] + more)
 
 
 # --- Tables -----------------------------------------------------------------------------------------------------------

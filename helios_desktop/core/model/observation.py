@@ -12,9 +12,10 @@ from typing import Annotated, Final
 
 import msgspec
 from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, parse_timestamp
 
 STATUS_PERIOD_S: Final = 5.0
 """How often a Helios gateway sends a status (guide, "Status Update")."""
@@ -224,9 +225,24 @@ def clock_change(observation: Observation) -> ClockChange | None:
     return _decode_clock_change(observation.text) if observation.text else None
 
 
-def quoted_text(observation: Observation) -> str:
-    """Return what the server said. What is kept of a log line is not its original text, and has our conclusion."""
-    return log_line_text(observation, {}) if observation.kind is Kind.LOG else observation.text
+def as_quoted(observation: Observation, names: Mapping[str, str]) -> Observation:
+    """Return it with only what the server said. For `names`, see `log_line_text`.
+
+    The observation of a log line also has our conclusion, and the time of that: the line of a restart can show a stop.
+    """
+    if observation.kind is not Kind.LOG:
+        return observation
+    written_ns = parse_timestamp(str(_log_fields(observation).get("ts")))
+    return replace(
+        observation, text=log_line_text(observation, names), received_ns=written_ns or observation.received_ns
+    )
+
+
+def _log_fields(observation: Observation) -> dict[str, object]:
+    try:
+        return msgspec.json.decode(observation.text, type=dict[str, object]) if observation.kind is Kind.LOG else {}
+    except (msgspec.DecodeError, RecursionError, UnicodeError):
+        return {}
 
 
 def log_line_text(observation: Observation, names: Mapping[str, str]) -> str:
@@ -234,12 +250,7 @@ def log_line_text(observation: Observation, names: Mapping[str, str]) -> str:
 
     names: of the members, by id. Each follows its id in brackets
     """
-    if observation.kind is not Kind.LOG:
-        return ""
-    try:
-        line = msgspec.json.decode(observation.text, type=dict[str, object])
-    except (msgspec.DecodeError, RecursionError, UnicodeError):
-        return ""
+    line = _log_fields(observation)
     fields = (f"{key}={value}" for key, value in line.items() if key not in _NOT_QUOTED and not isinstance(value, dict))
     text = " ".join(" ".join([str(line.get("msg", "")), *fields]).split())
     text = text if len(text) <= _MAX_QUOTE else f"{text[:_MAX_QUOTE]}…"

@@ -27,7 +27,7 @@ from helios_desktop.core.model.formatting import (
     time_text,
 )
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Kind, log_line_text
+from helios_desktop.core.model.observation import Kind, Observation, as_quoted
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import EventContext, event_context
 from helios_desktop.core.system.tasks import Tasks
@@ -204,14 +204,15 @@ class EventDetails(DetailsPage):
         found = []
         messages = {_OWN_MESSAGE: event.observation}
         messages |= {f"{number}": one for number, one in enumerate(event.evidence[-MAX_EVIDENCE:])}
+        keys: dict[Observation, str] = {}
         for key, observation in messages.items():
-            if key != _OWN_MESSAGE and observation is event.observation:
-                continue
-            link, below = ("", "") if observation.kind is Kind.LOG else self.message(key, observation.text)
+            keys.setdefault(as_quoted(observation, view.state.names_by_id), key)
+        for observation, key in keys.items():
+            is_line = observation.kind is Kind.LOG
+            link, below = ("", "") if is_line else self.message(key, observation.text)
             who = node_name_of(observation.observer, view.state)
             at = time_text(observation.received_ns, view.times)
-            quote = log_line_text(observation, view.state.names_by_id)
-            found.append(DetailLine(who, evidence_text(observation), quote, at, link, below))
+            found.append(DetailLine(who, evidence_text(observation), observation.text * is_line, at, link, below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
         found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]

@@ -17,7 +17,7 @@ from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, plain_numbers
-from helios_desktop.core.model.observation import quoted_text
+from helios_desktop.core.model.observation import as_quoted
 from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.commands.commands import shown_keys
@@ -76,7 +76,7 @@ class EventCopier:
 
     def raw(self) -> None:
         """Copy the raw messages."""
-        self._copy(filter(None, (quoted_text(event.observation) for event in self._events())))
+        self._copy(filter(None, (as_quoted(event.observation, {}).text for event in self._events())))
 
     def command(self) -> None:
         """Copy the command that prints the same events in a terminal."""
