@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health, Reachability
 from helios_desktop.core.cluster.round_trips import find_intervals
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.report import MemberReport, ProvedCondition
 from helios_desktop.core.model.sentences import as_sentence, members_text
 
@@ -105,6 +105,7 @@ class Rule:
     label:      a few words for the tile of a member
     active:     the headline, and the sentence of an open incident; resolved: that of one that is over
     why:        how it affects the cluster, as a clause in the present tense. `{who}` is the role of its members
+    exact_why:  returns what replaces `why` if more is known about an incident, or ""
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
     advice_by_clue: what to do instead of `advice`, by the suffix of the kind of the last of its clues that has an entry
@@ -137,6 +138,7 @@ class Rule:
     ends: str
     advice: Sequence[Step]
     review: Sequence[Step] | None
+    exact_why: Callable[[Incident], str] = lambda _incident: ""
     advice_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
     advice_without_quorum: Sequence[Step] = ()
     topic: str = ""

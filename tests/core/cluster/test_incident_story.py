@@ -90,6 +90,17 @@ def test_each_rule_has_a_story_in_the_past_tense(cause: str, nodes: tuple[str, .
     check_wording(incident_story(incident, ClusterState(), UTC))
 
 
+@pytest.mark.parametrize(
+    ("detail", "clue", "words"),
+    [("crashed", "stopped", "ended (crashed)"), ("", "stopped:reported", "stopped, as its gateway reported")],
+)
+def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(detail: str, clue: str, words: str) -> None:
+    clues = (Clue(kind=clue, node="n1"),)
+    incident = Incident(subject="", cause="stopped", nodes=("n1",), since_ns=NS, phrases=("it fails", "it failed"))
+    story = incident_story(replace(incident, until_ns=9 * NS, detail=detail, clues=clues), ClusterState(), UTC)
+    assert story.why.endswith(f" {words}.")
+
+
 def test_incident_that_is_over_needs_no_state() -> None:
     _truth, (incident,), _state = lab_incidents("power-off-leader")
     story = incident_story(incident, ClusterState(), UTC)

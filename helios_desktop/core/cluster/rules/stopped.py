@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.losses import (
 )
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 from helios_desktop.core.cluster.state import ObserverState
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.observation import RECEIVING, Phase
 
 
@@ -82,6 +82,13 @@ def _has_no_status(observer: ObserverState) -> bool:
     return is_separate and (observer.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
 
 
+def _exact_why(incident: Incident) -> str:
+    if {one.node for one in incident.clues if one.kind == "stopped:reported"} >= set(incident.nodes):
+        return "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported"
+    return "the process of {who} ended ({detail})" if incident.detail and len(incident.nodes) == 1 else ""
+
+
+_START: Final = Step("Start {nodes}.", command=ON_HOST + "{systemctl} start {unit}")
 _FIND_EXIT: Final = Step(
     "Find out whether its process or its machine ended, around {at}.",
     "The journal of its service has the signal or the exit code, unless the machine went down.",
@@ -105,11 +112,9 @@ RULE = Rule(
     why="the process{es} of {who} {probably}ended, or {its} machine{pl} went down",
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
-    advice=(
-        Step("Start {nodes}.", command=ON_HOST + "{systemctl} start {unit}"),
-        _FIND_EXIT,
-        _FIND_KILL,
-    ),
+    exact_why=_exact_why,
+    advice=(_START, _FIND_EXIT, _FIND_KILL),
+    advice_by_clue={"reported": (_START, Step("Look in the log of {host} for why it stopped, around {at}."))},
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,
