@@ -191,7 +191,8 @@ def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
     if _is_hindsight(incident):
         return f"for up to {length}"
     is_exact = bool(incident.over_ns) and incident.is_begin_seen
-    span = f"for {length}" if is_exact else f"for at least {length}"
+    about = "about " * (incident.until_ns is None)  # its end can still be corrected
+    span = f"for {about}{length}" if is_exact else f"for at least {length}"
     if _has_other_symptoms(incident):
         return f"with symptoms {span}"  # the cause can have ended much earlier
     if not is_exact:

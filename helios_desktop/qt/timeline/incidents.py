@@ -330,9 +330,10 @@ def line_count_text(entry: Entry) -> str:
 def entry_duration_text(entry: Entry, now_ns: int) -> str:
     """Return how long it lasted, or lasts until now; "" for something without a duration."""
     until_ns = now_ns if entry.until_ns is None or (entry.is_lasting and entry.until_ns > now_ns) else entry.until_ns
-    if entry.is_lasting and entry.incident is not None and entry.incident.back_ns is not None:
-        until_ns = min(until_ns, entry.incident.back_ns)  # or it would count on, and jump back when it is resolved
+    back_ns = entry.incident.back_ns if entry.is_lasting and entry.incident is not None else None
+    if back_ns is not None:
+        until_ns = min(until_ns, back_ns)  # or it would count on, and jump back when it is resolved
     if until_ns <= entry.since_ns or not entry.has_duration:
         return ""
     text = length_text(entry.since_ns, until_ns)
-    return f"> {text}" if entry.is_at_least else text
+    return f"> {text}" if entry.is_at_least else f"≈ {text}" if back_ns else text  # its end can still be corrected

@@ -58,7 +58,7 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
     assert headings(page) == STORY + APPENDIX
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
-    assert page.one("h1").text == "node-1 was probably stopped for 26 s"
+    assert page.one("h1").text == "node-1 was probably stopped for about 26 s"
     assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. It seems to be over."
     why = "The process of the leader probably ended, or its machine went down. The other members elected a new leader."
     assert page.one("p", class_="why").text == why

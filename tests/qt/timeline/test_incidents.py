@@ -448,7 +448,7 @@ def test_the_duration_of_a_past_incident_fits_its_times_in_whole_seconds() -> No
 def test_the_duration_stops_when_an_incident_seems_to_be_over_so_that_it_does_not_jump_back() -> None:
     incident = Incident(subject="a", cause="stopped", since_ns=50 * NS, back_ns=70 * NS, phrases=("", ""))
     entry = Entry(("incident", 1), 50 * NS, None, "a was stopped.", incident=incident, is_lasting=True)
-    assert entry_duration_text(entry, 77 * NS).split() == ["20", "s"]
+    assert entry_duration_text(entry, 77 * NS).split() == ["≈", "20", "s"]
 
 
 @pytest.mark.parametrize(("uptime_s", "earlier"), [(1, ""), (7, "7\xa0s earlier, ")])
