@@ -160,7 +160,7 @@ class TimelinePanel(QWidget):
         if (story := view.story) is not None:
             scopes.append(self._period_scope("This incident and the time around it", story.range_ns))
         elif entry is not None and entry.incident is not None and self.header.tab is not Tab.ALL:
-            name = f"Selected incident: {entry.strong.rstrip('.')}"
+            name = f"All events around “{entry.strong.rstrip('.')}”"
             scopes.append(ExportScope(name, self.incidents.events_filter(entry)))
         listed = self.header.filter
         if listed != EVERYTHING:

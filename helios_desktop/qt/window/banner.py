@@ -112,7 +112,7 @@ class Banner(QWidget):
     def _on_source_changed(self) -> None:
         self.reset_problems()
         source = self._view.source
-        self._notice = ""
+        self._notice, self._written = "", None
         self._remarks = (
             () if source is None else source.remarks if isinstance(source, Replay) else source.config.remarks
         )
