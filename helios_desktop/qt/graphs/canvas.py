@@ -435,6 +435,7 @@ class GraphCanvas(QWidget):
     def _load_pyqtgraph(self) -> None:
         self._has_pyqtgraph = True
         self._draw_lines()
+        self.update()
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Draw everything but the lines of the graphs."""
@@ -453,6 +454,9 @@ class GraphCanvas(QWidget):
             self._paint_lanes(painter)
         for graph in self.drawn:
             graph.paint(painter)
+            if not self._has_pyqtgraph:  # its first import after an installation takes seconds
+                at = graph.area.center()
+                draw_text(painter, at.x(), at.y(), "Loading…", theme.text_tertiary, self._measures.axis)
         if is_needed(self.axis_area.toRect()) or self.view.is_replay:
             self._paint_axis(painter)
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
