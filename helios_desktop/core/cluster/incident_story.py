@@ -348,8 +348,14 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
     elif rule.begins:
         when = "at this time or later" if _begins_with_last_report(incident, rule, state) else "around this time"
         marks.append(mark(since_ns, rule.begins)._replace(more=when * rule.begins.startswith("{nodes}")))
-    last = [mark(over_ns, _last_mark(incident, rule))] if rule.ends and over_ns is not None else []
-    marks += {one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark) for one in incident.clues if one.mark}.values()
+    seen = "" if incident.is_logged else "by this time"  # a live monitor sees a change only with the next report
+    end = _last_mark(incident, rule)
+    last = [mark(over_ns, end)._replace(more=seen * end.startswith("{nodes}"))] if rule.ends and over_ns else []
+    marks += {
+        one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark, seen * (one.kind == ELECTED_CLUE))
+        for one in incident.clues
+        if one.mark
+    }.values()
     if outage is not None and outage.shortest_ns:
         where = "by this time" if outage.is_proved else "on the observed members, by this time"
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
