@@ -56,6 +56,7 @@ class ConnectController:
         self._show_busy = show_busy
         self._list_saved_clusters = list_saved_clusters
         self._is_busy = False
+        self._next: Command | None = None
         self.questions = Questions(window)
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -101,7 +102,8 @@ class ConnectController:
     def ask_about(self, address: str) -> None:
         """Open the dialog for an address from a link. Only the address is filled in."""
         reason = "This address came from a link. Sign in only if you trust this server."
-        self._start(partial(self._ask_and_connect, SavedCluster(id="", name="", addresses=(address,)), reason))
+        known = SavedCluster(id="", name="", addresses=(address,))
+        self._start(partial(self._ask_and_connect, known, reason), can_wait=True)
 
     def open_saved(self, saved_cluster: SavedCluster) -> None:
         """Connect to a saved cluster. Ask for the password or token if none is stored."""
@@ -110,6 +112,12 @@ class ConnectController:
     def open_all(self, saved_clusters: Sequence[SavedCluster]) -> None:
         """Watch several saved clusters, one after the other."""
         self._start(partial(self._open_each, saved_clusters))
+
+    def sign_in_now(self, config: ClusterConfig) -> None:
+        """Ask for the credentials of a cluster from the command line. That replaces a dialog that is open."""
+        for dialog in self._window.findChildren(ConnectDialog):
+            dialog.reject()
+        self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)), can_wait=True)
 
     def sign_in_again(self, config: ClusterConfig) -> None:
         """Ask for the credentials again, with the other fields filled in."""
@@ -127,11 +135,14 @@ class ConnectController:
         """Ask what to change in a saved cluster, without connecting."""
         self._start(partial(self._edit, saved_cluster))
 
-    def _start(self, command: Command) -> None:
+    def _start(self, command: Command, *, can_wait: bool = False) -> None:
+        """Run one command at a time. A second click is ignored, but a request from outside the window waits."""
         if not self._is_busy:
             self._is_busy = True
             self._show_busy(True)
             self._tasks.start(self._run(command))
+        elif can_wait:
+            self._next = command
 
     async def _run(self, command: Command) -> None:
         try:
@@ -141,6 +152,9 @@ class ConnectController:
             self._show_busy(False)
         if sentence:
             self._say(sentence)
+        if (waiting := self._next) is not None:
+            self._next = None
+            self._start(waiting)
 
     async def _open(self, saved_cluster: SavedCluster) -> str | None:
         credentials = await load_credentials(saved_cluster, self._host.secrets)

@@ -245,7 +245,7 @@ class MainWindow(QMainWindow):
 
     def sign_in(self, config: ClusterConfig) -> None:
         """Ask for the credentials of a cluster, and then show it."""
-        self._connect_controller.sign_in_again(config)
+        self._connect_controller.sign_in_now(config)
 
     def follow_link(self, link: str) -> None:
         """Ask whether to connect to the address in a link. If the link is invalid, show why."""

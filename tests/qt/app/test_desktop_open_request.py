@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QPlainTextEdit
 
 from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.core.config.resolve import SourceOptions
@@ -79,6 +79,24 @@ async def test_missing_credentials_are_entered_in_the_window(host: WindowHost, p
     (dialog,) = window.findChildren(ConnectDialog)
     dialog.reject()
     assert not program.fleet.opened
+
+
+@pytest.mark.parametrize("link", ["", "helios://127.0.0.1:10"])
+async def test_request_is_not_lost_to_an_open_dialog(
+    host: WindowHost, program: Program, until: Until, link: str
+) -> None:
+    def shown() -> list[ConnectDialog]:
+        return [dialog for dialog in host.window.findChildren(ConnectDialog) if dialog.isVisible()]
+
+    host.window.commands["cluster.connect"].trigger()
+    await until(lambda: bool(shown()))
+    (first,) = shown()
+    await _open_request(OpenRequest(link=link) if link else request_for("b"), program, host)
+    if link:  # a web page must not discard what the user has typed
+        assert shown() == [first]
+        first.reject()
+    await until(lambda: shown() not in ([], [first]))
+    assert any("127.0.0.1:10" in field.toPlainText() for field in shown()[0].findChildren(QPlainTextEdit))
 
 
 async def test_an_unknown_name_is_reported_in_the_window(host: WindowHost, program: Program) -> None:
