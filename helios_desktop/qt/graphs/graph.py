@@ -272,7 +272,8 @@ class GraphRow:
             )
         detail = f"usually {text(usual_value)}" if has_usual else ""
         if sign * value < sign * usual_value:
-            detail = "no drop" if sign < 0 else "no rise"  # a peak beside a higher usual value reads like a mistake
+            # A peak beside a higher usual value reads like a mistake. A rate can hide a short stop.
+            detail = "average rate" if sign < 0 else "no rise"
         return GraphReading(
             text(value),
             detail,
