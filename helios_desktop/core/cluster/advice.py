@@ -104,12 +104,13 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 
 
 def _templates(rule: Rule, incident: Incident, votes: Votes | None, *, is_over: bool) -> list[Step]:
-    kinds = (one.kind.partition(":")[2] for one in reversed(incident.clues) if one.cause == rule.name)
+    kinds = [one.kind.partition(":")[2] for one in reversed(incident.clues) if one.cause == rule.name]
     advice = next((rule.advice_by_clue[kind] for kind in kinds if kind in rule.advice_by_clue), rule.advice)
+    review = next((rule.review_by_clue[kind] for kind in kinds if kind in rule.review_by_clue), rule.review)
     if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
         advice = rule.advice_without_quorum
     root = root_cause(rule.name, incident.clues)
-    return [*(rule.review if is_over and rule.review is not None else advice), *((root and root.review) or ())]
+    return [*(review if is_over and review is not None else advice), *((root and root.review) or ())]
 
 
 def _settings(state: ClusterState, cause: str, node: str) -> dict[str, str]:

@@ -109,6 +109,7 @@ class Rule:
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
     advice_by_clue: what to do instead of `advice`, by the suffix of the kind of the last of its clues that has an entry
+    review_by_clue: the same for `review`
     advice_without_quorum: what to do instead if too few voters are left, so that the members cannot be changed
     topic:      conditions with the same one share an open incident, whose cause is that of the lowest rank
     leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
@@ -140,6 +141,7 @@ class Rule:
     review: Sequence[Step] | None
     exact_why: Callable[[Incident], str] = lambda _incident: ""
     advice_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
+    review_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
     advice_without_quorum: Sequence[Step] = ()
     topic: str = ""
     leads_to: Sequence[str] = ()

@@ -89,6 +89,7 @@ def _exact_why(incident: Incident) -> str:
 
 
 _START: Final = Step("Start {nodes}.", command=ON_HOST + "{systemctl} start {unit}")
+_READ_LOG: Final = Step("Look in the log of {host} for why it stopped, around {at}.")
 _FIND_EXIT: Final = Step(
     "Find out whether its process or its machine ended, around {at}.",
     "The journal of its service has the signal or the exit code, unless the machine went down.",
@@ -114,7 +115,8 @@ RULE = Rule(
     ends="{nodes} responded again",
     exact_why=_exact_why,
     advice=(_START, _FIND_EXIT, _FIND_KILL),
-    advice_by_clue={"reported": (_START, Step("Look in the log of {host} for why it stopped, around {at}."))},
+    advice_by_clue={"reported": (_START, _READ_LOG)},
+    review_by_clue={"reported": (_READ_LOG,)},
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,
