@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.alerts import MAX_CHECK_INTERVAL_NS
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.model.alert import Alert, AlertKind
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import TimeStyle, age_text, time_text
+from helios_desktop.core.model.formatting import TimeStyle, length_text, time_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.tasks import Tasks
@@ -60,7 +60,7 @@ def level_of(alert: Alert) -> Health:
 def alert_duration_text(alert: Alert, now_ns: int) -> str:
     """Return the duration: `2 m 10 s`, or `up to 2 m 10 s` if the exact end is unknown."""
     until_ns = now_ns if alert.until_ns is None else alert.until_ns
-    span = age_text(until_ns - alert.since_ns)
+    span = length_text(alert.since_ns, until_ns)
     is_bound = alert.until_ns is not None and alert.until_ns - alert.after_ns > MAX_CHECK_INTERVAL_NS
     return f"up to {span}" if is_bound else span
 

@@ -29,6 +29,12 @@ def test_uptime_has_one_unit_and_is_dimmed_if_it_is_no_longer_reported(live: Sto
     assert values_of(live)["Uptime"].is_old
 
 
+def test_uptime_counts_on_between_two_reports(live: Story) -> None:
+    live.frame("node1", "uptime", {"current_uptime": "11s"})
+    run(live, 8)
+    assert values_of(live)["Uptime"].text == "19\xa0s"
+
+
 def test_snapshot_has_an_age_only_if_it_is_known_when_it_was_taken(story: Story) -> None:
     story.go_live()
     status = {"node_id": "node1", "state": "Leader", "term": 4, "snapshot_last": 900}
