@@ -15,7 +15,7 @@ from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.definitions import COMMIT_RATE, GraphDefinition, GraphLine
+from helios_desktop.qt.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
 from helios_desktop.qt.graphs.history import Period
 from helios_desktop.qt.graphs.samples import (
     FRESH_S,
@@ -273,7 +273,7 @@ class GraphRow:
         detail = f"usually {text(usual_value)}" if has_usual else ""
         if sign * value < sign * usual_value:
             # A peak beside a higher usual value reads like a mistake. A rate can hide a short stop.
-            detail = "average rate" if sign < 0 else "no rise"
+            detail = "no rise" if sign > 0 else "average rate" if self.definition.quantity is RATES else "no drop"
         return GraphReading(
             text(value),
             detail,
