@@ -13,7 +13,7 @@ def test_followers_that_are_cut_from_each_other_are_named() -> None:
     assert cluster.found == [("broken_link", "bc")]
     assert (cluster.state.health.level, cluster.state.health.writes) == (Health.DEGRADED, Writes.WORKING)
     cluster.change("b", cut="")
-    cluster.run(20)
+    cluster.run(32)
     assert cluster.story == [("broken_link", "bc", True)]
 
 

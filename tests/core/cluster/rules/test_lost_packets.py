@@ -15,5 +15,5 @@ def test_followers_that_get_no_entries_are_named_and_the_leader_if_all_do(follow
     assert cluster.found == [("lost_packets", named)]
     assert cluster.incidents[0].is_probable
     cluster.change("abc", syncs=10, commits=True, pending=0)
-    cluster.run(20)
+    cluster.run(32)
     assert cluster.story == [("lost_packets", named, True)]

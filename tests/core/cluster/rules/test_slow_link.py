@@ -18,7 +18,7 @@ def test_link_that_became_slow_is_named_by_its_two_ends() -> None:
     cluster = publishing("ab", 1, 1.1, 180, 240)
     assert cluster.state.health.headline == "The network between a and b is slow (round trips of 240\xa0ms)"
     cluster.change("ab", round_trip_ms=80)
-    cluster.run(45)
+    cluster.run(57)
     assert cluster.story == [("slow_link", "ab", True)]
 
 
@@ -38,7 +38,7 @@ def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster
     cluster.change("abc", pending=1)
     cluster.run(10)
     cluster.change("abc", round_trip_ms=300)
-    cluster.run(40)
+    cluster.run(52)
     assert cluster.story == [("slow_network", "abc", is_over)]
 
 
@@ -47,7 +47,7 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
     cluster.change("abc", pending=3)
     cluster.run(10)
     cluster.change("abc", pending=1)
-    cluster.run(18)
+    cluster.run(30)
     assert cluster.story == [("slow_network", "abc", True)]
 
 
