@@ -62,9 +62,10 @@ class Witness:
         for before, after in zip(self.messages, self.messages[1:], strict=False):
             assert after["prev"] == before["seq"], f"the witness missed what was between {before} and {after}"
         beats = [at for at, result in zip(self.came_at, self.messages, strict=True) if result["type"] == "latency"]
-        # On a busy machine, both come late.
+        # On a busy machine, both come late, and so can the first pong.
         longest = _longest_pause(beats)
-        assert longest < 2 * CADENCE_S + 3 * _longest_pause(self.ponged_at), f"no `latency` for {longest:.1f} s"
+        busy_s = _longest_pause([*self.came_at[:1], *self.ponged_at])
+        assert longest < 2 * CADENCE_S + 3 * busy_s, f"no `latency` for {longest:.1f} s"
 
 
 def _longest_pause(times: list[float]) -> float:
