@@ -118,6 +118,8 @@ def create_app(
 def _admission(access: AccessPolicy, health: HealthRoutes | None) -> Middleware:
     @web.middleware
     async def admit(request: web.Request, handler: Handler) -> web.StreamResponse:
+        # From Python 3.12 on, aiohttp would answer all pipelined requests of one client before it serves another.
+        await asyncio.sleep(0)
         rejection = access.reject_proxy(request)
         if rejection is not None:
             return rejection
