@@ -155,8 +155,8 @@ def _uptime(node: NodeState, observer: ObserverState, now_ns: int, *, is_old: bo
     if reported is None or node.uptime_ns is None:
         return TileValue("Uptime", UNKNOWN)
     is_old = is_old or now_ns - reported.at_ns > _UPTIME_VALID_NS
-    since_ns = 0 if is_old else max(0, now_ns - reported.at_ns)  # or it would be less than the time of being healthy
-    return TileValue("Uptime", rough_age_text(node.uptime_ns + since_ns), is_old)
+    elapsed_ns = 0 if is_old else max(0, now_ns - reported.at_ns)  # or it would lag behind “Healthy for 19 s”
+    return TileValue("Uptime", rough_age_text(node.uptime_ns + elapsed_ns), is_old)
 
 
 def _snapshot_text(observer: ObserverState, now_ns: int) -> str:

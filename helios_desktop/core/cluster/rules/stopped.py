@@ -83,7 +83,8 @@ def _has_no_status(observer: ObserverState) -> bool:
 
 
 def _exact_why(incident: Incident) -> str:
-    if {one.node for one in incident.clues if one.kind == "stopped:reported"} >= set(incident.nodes):
+    reported = {one.node for one in incident.clues if one.kind == "stopped:reported"}
+    if reported and reported >= set(incident.nodes):
         return "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported"
     return "the process of {who} ended ({detail})" if incident.detail and len(incident.nodes) == 1 else ""
 
