@@ -104,9 +104,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 
 
 def _templates(rule: Rule, incident: Incident, votes: Votes | None, *, is_over: bool) -> list[Step]:
-    kinds = [one.kind.partition(":")[2] for one in reversed(incident.clues) if one.cause == rule.name]
-    advice = next((rule.advice_by_clue[kind] for kind in kinds if kind in rule.advice_by_clue), rule.advice)
-    review = next((rule.review_by_clue[kind] for kind in kinds if kind in rule.review_by_clue), rule.review)
+    variant = rule.variant(incident)
+    advice, review = variant.advice or rule.advice, variant.review or rule.review
     if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
         advice = rule.advice_without_quorum
     root = root_cause(rule.name, incident.clues)

@@ -238,7 +238,7 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
     words = _words(incident)
     if is_lasting and words["who"] == "the leader" and incident.new_leader not in (None, *incident.nodes):
         words["who"] = "the former leader"
-    why = (rule.exact_why(incident) or rule.why).format_map(words)
+    why = (rule.variant(incident).why or rule.why).format_map(words)
     why = _capitalized(why if is_lasting else in_past_tense(why, incident.nodes), incident)
     votes, outage = incident.votes, incident.outage
     has_quorum = votes is None or votes.left >= votes.quorum

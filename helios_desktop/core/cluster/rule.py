@@ -4,9 +4,9 @@ Health, incidents, alerts, advice, their stories, the graphs and `docs/rules.md`
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final, Literal, NamedTuple
 
@@ -49,6 +49,14 @@ class Step(NamedTuple):
     what: str
     why: str = ""
     command: str = ""
+
+
+class Variant(NamedTuple):
+    """What replaces the texts of a rule with the same names if more is known about an incident. Empty ones do not."""
+
+    why: str = ""
+    advice: Sequence[Step] = ()
+    review: Sequence[Step] = ()
 
 
 @dataclass(frozen=True)
@@ -105,11 +113,9 @@ class Rule:
     label:      a few words for the tile of a member
     active:     the headline, and the sentence of an open incident; resolved: that of one that is over
     why:        how it affects the cluster, as a clause in the present tense. `{who}` is the role of its members
-    exact_why:  returns what replaces `why` if more is known about an incident, or ""
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
-    advice_by_clue: what to do instead of `advice`, by the suffix of the kind of the last of its clues that has an entry
-    review_by_clue: the same for `review`
+    variant:    returns more exact texts for an incident
     advice_without_quorum: what to do instead if too few voters are left, so that the members cannot be changed
     topic:      conditions with the same one share an open incident, whose cause is that of the lowest rank
     leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
@@ -139,9 +145,7 @@ class Rule:
     ends: str
     advice: Sequence[Step]
     review: Sequence[Step] | None
-    exact_why: Callable[[Incident], str] = lambda _incident: ""
-    advice_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
-    review_by_clue: Mapping[str, Sequence[Step]] = field(default_factory=dict)
+    variant: Callable[[Incident], Variant] = lambda _incident: Variant()
     advice_without_quorum: Sequence[Step] = ()
     topic: str = ""
     leads_to: Sequence[str] = ()

@@ -10,11 +10,11 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import NEARLY_FULL, find_alarm, measured_members, quota_share
-from helios_desktop.core.cluster.rule import ON_HOST, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Step, Variant
 from helios_desktop.core.cluster.trend import SteadyRise, steady_rise
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.report import MemberReport, Usage
 from helios_desktop.core.model.timestamps import NS
 
@@ -258,3 +258,9 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
             *content_clues(rule, content, report),
         ),
     )
+
+
+def remedy(incident: Incident, last: tuple[Step, ...] = ()) -> Variant:
+    """Return the advice for what was last found to fill the database, followed by `last`."""
+    kinds = (one.kind.partition(":")[2] for one in reversed(incident.clues) if one.cause == incident.cause)
+    return Variant(advice=next(((*REMEDIES[kind], *last) for kind in kinds if kind in REMEDIES), ()))

@@ -7,7 +7,7 @@ compaction undoes does not count.
 from functools import partial
 
 from helios_desktop.core.cluster.rule import Rule, Scope, Step, is_measured
-from helios_desktop.core.cluster.space import CHECK_SIZES, COUNT_KEYS, FREE_SPACE, REMEDIES, find_lack_of_space
+from helios_desktop.core.cluster.space import CHECK_SIZES, COUNT_KEYS, FREE_SPACE, find_lack_of_space, remedy
 
 RULE = Rule(
     name="filling_up",
@@ -32,7 +32,7 @@ RULE = Rule(
         *FREE_SPACE,
         Step("If the data needs that much space, raise --quota-backend-bytes on all members."),
     ),
-    advice_by_clue=REMEDIES,
+    variant=remedy,
     review=(CHECK_SIZES,),
     graphs=("keys", "history", "quota"),
     can_see=is_measured,

@@ -4,7 +4,7 @@ from functools import partial
 
 from helios_desktop.core.cluster.measured import NEARLY_FULL, quota_share
 from helios_desktop.core.cluster.rule import Graph, Rule, Scope, Step, is_measured
-from helios_desktop.core.cluster.space import FREE_SPACE, REMEDIES, find_lack_of_space
+from helios_desktop.core.cluster.space import FREE_SPACE, find_lack_of_space, remedy
 from helios_desktop.core.model.report import MemberReport
 
 
@@ -31,7 +31,7 @@ RULE = Rule(
         *FREE_SPACE,
         Step("If the data needs that much space, raise the quota.", "It is the same for all members."),
     ),
-    advice_by_clue=REMEDIES,
+    variant=remedy,
     review=(
         Step(
             "Check that the history is compacted regularly,",

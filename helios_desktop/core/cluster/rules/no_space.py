@@ -7,7 +7,7 @@ from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.measured import NEARLY_FULL, find_alarm, measured_members, quota_share
 from helios_desktop.core.cluster.rule import Rule, Step
-from helios_desktop.core.cluster.space import FREE_SPACE, HISTORY, KEYS, REMEDIES, content_clues, find_content
+from helios_desktop.core.cluster.space import FREE_SPACE, HISTORY, KEYS, content_clues, find_content, remedy
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.incident import Clue
 
@@ -71,7 +71,7 @@ RULE = Rule(
         *FREE_SPACE,
         _DISARM,
     ),
-    advice_by_clue={kind: (*steps, _DISARM) for kind, steps in REMEDIES.items()},
+    variant=lambda incident: remedy(incident, (_DISARM,)),
     review=(
         Step(
             "Check how much space is left.",

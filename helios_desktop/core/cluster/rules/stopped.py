@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.losses import (
     loss,
     lost_members,
 )
-from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step, Variant
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.observation import RECEIVING, Phase
@@ -82,13 +82,6 @@ def _has_no_status(observer: ObserverState) -> bool:
     return is_separate and (observer.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
 
 
-def _exact_why(incident: Incident) -> str:
-    reported = {one.node for one in incident.clues if one.kind == "stopped:reported"}
-    if reported and reported >= set(incident.nodes):
-        return "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported"
-    return "the process of {who} ended ({detail})" if incident.detail and len(incident.nodes) == 1 else ""
-
-
 _START: Final = Step("Start {nodes}.", command=ON_HOST + "{systemctl} start {unit}")
 _READ_LOG: Final = Step("Look in the log of {host} for why it stopped, around {at}.")
 _FIND_EXIT: Final = Step(
@@ -96,10 +89,29 @@ _FIND_EXIT: Final = Step(
     "The journal of its service has the signal or the exit code, unless the machine went down.",
     ON_HOST + "{log}",
 )
+_FIND_CRASH: Final = Step(
+    "Find out what ended its process, around {at}.",
+    "The journal of its service has the signal or the exit code.",
+    ON_HOST + "{log}",
+)
 _FIND_KILL: Final = Step(
     "Check the system log of {host} for an out-of-memory kill.",
     command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the present boot
 )
+
+
+def _variant(incident: Incident) -> Variant:
+    reported = {one.node for one in incident.clues if one.kind == "stopped:reported"}
+    if reported and reported >= set(incident.nodes):
+        why = "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported"
+        return Variant(why, (_START, _READ_LOG), (_READ_LOG,))
+    if not incident.detail or len(incident.nodes) != 1:
+        return Variant()
+    why = "the process of {who} ended ({detail})"
+    if "crashed" in incident.detail:  # so its machine stayed up
+        return Variant(why, (_START, _FIND_CRASH, _FIND_KILL), (_FIND_CRASH, _FIND_KILL))
+    return Variant(why)
+
 
 RULE = Rule(
     name="stopped",
@@ -114,10 +126,8 @@ RULE = Rule(
     why="the process{es} of {who} {probably}ended, or {its} machine{pl} went down",
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
-    exact_why=_exact_why,
     advice=(_START, _FIND_EXIT, _FIND_KILL),
-    advice_by_clue={"reported": (_START, _READ_LOG)},
-    review_by_clue={"reported": (_READ_LOG,)},
+    variant=_variant,
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,
