@@ -60,9 +60,8 @@ def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = 
     Raises `sqlite3.Error`. Call it in a thread, because it processes part of the recording.
     """
     source, event_filter, reader = opened.source, opened.event_filter, opened.reader
-    states = [] if reader is None else states_of(reader, event_filter)
-    if source.state is not None:
-        states[-1:] = [source.state]  # newer than the last recorded state
+    present = [] if source.state is None else [source.state]
+    states = present if reader is None else states_of(reader, event_filter, without_last=bool(present)) + present
     meta = ExportMeta(
         cluster=source.cluster,
         sources=source.addresses,
@@ -81,8 +80,10 @@ def read_meta(opened: SourceReader, *, exported_at_ns: int, is_complete: bool = 
     return meta if reader is None else _add_recording(meta, reader, event_filter)
 
 
-def states_of(reader: JournalReader, event_filter: EventFilter) -> list[ClusterState]:
+def states_of(reader: JournalReader, event_filter: EventFilter, *, without_last: bool = False) -> list[ClusterState]:
     """Return the last state of each session in the selected time range, without gaps from before the recording.
+
+    without_last: leave out the session that is still running. Computing a state can take seconds
 
     Raises `sqlite3.Error`.
     """
@@ -90,7 +91,7 @@ def states_of(reader: JournalReader, event_filter: EventFilter) -> list[ClusterS
     end = reader.seq_at(LAST if event_filter.until_ns is None else event_filter.until_ns - 1)
     begin = 0 if event_filter.since_ns is None else reader.seq_at(event_filter.since_ns)
     states = []
-    for number, run in enumerate(runs):
+    for number, run in enumerate(runs[:-1] if without_last else runs):
         last = min(end, runs[number + 1].first_seq - 1 if number + 1 < len(runs) else end)
         if run.first_seq <= last and last >= begin:
             state = state_at(reader, run, last)
@@ -302,7 +303,7 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     is_polled = observer.capabilities.is_own_process  # all its messages are responses
     if not is_polled:
         parts.append(plural(counters.pushed, "notification"))
-    if counters.inferred:  # only changes that the gateway should have pushed, so fewer than there are inferred events
+    if counters.inferred and not is_polled:  # only changes that the gateway should have pushed
         parts.append(f"{plural(counters.inferred, 'change')} inferred")
     if counters.rest_responses and not is_polled:
         parts.append(plural(counters.rest_responses, "REST response"))

@@ -233,6 +233,14 @@ def test_metadata_combine_all_sessions(tmp_path: Path) -> None:
     assert later_meta.quality["malformed"] == 1
 
 
+def test_present_state_replaces_only_the_running_session(tmp_path: Path) -> None:
+    write_journal(tmp_path / "journal", [*story(4), frame(9, "{broken")], [frame(105, "{broken")] * 2)
+    source = EventSource(tmp_path / "journal", state=make_monitor().state)
+    for event_filter in (EVERYTHING, EventFilter(until_ns=TWO_RUNS_NS)):
+        with source.open(event_filter) as read:
+            assert read_meta(read, exported_at_ns=5).quality["malformed"] == 1
+
+
 def test_observations_are_counted_by_kind(recorded: tuple[Path, list[Event], list[Observation]]) -> None:
     path, _events, seen = recorded
     with EventSource(path).open(EVERYTHING) as read:
