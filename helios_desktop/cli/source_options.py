@@ -47,7 +47,7 @@ _FILE_URL: Final = "file://"
 class GivenSource:
     """What SOURCE and its options stand for: a cluster, a recording, logs, a `helios://` link, or nothing.
 
-    logs:        only the window gets them. Other commands get a temporary recording instead
+    logs:        only the window reads them. Other commands get a temporary `recording` of them
     environment: passwords and tokens from the environment, by the names of their variables
     """
 
@@ -143,7 +143,7 @@ def source_argument(callback: Callback) -> Callback:
 
     async def with_logs(source: GivenSource, **values: Any) -> Any:
         async with recording_of_logs(source.logs, values) as recording:
-            return await callback(source=GivenSource(recording=recording), **values)
+            return await callback(source=GivenSource(recording=recording, logs=source.logs), **values)
 
     @wraps(callback)
     def with_recording(source: GivenSource, **values: Any) -> Any:

@@ -72,6 +72,12 @@ def test_log_is_not_replaced_by_the_new_file(shell: Shell, logs: list[str]) -> N
     assert "is one of the logs" in shell.run("export", *logs, "--out", logs[0]).stderr
 
 
+def test_export_of_logs_leaves_nothing_out(shell: Shell, logs: list[str], tmp_path: Path) -> None:
+    errors = shell.run("export", *logs, "--out", str(tmp_path / "events.csv")).stderr
+    assert " events in " in errors
+    assert "left out" not in errors
+
+
 def test_standard_input_is_read(logs: list[str], tmp_path: Path) -> None:
     with Path(logs[0]).open("rb") as log:
         command = [sys.executable, "-m", "helios_desktop", "incidents", "-"]

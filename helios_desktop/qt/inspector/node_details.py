@@ -50,7 +50,7 @@ from helios_desktop.qt.inspector.details_page import (
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.connection_text import phase_text
-from helios_desktop.qt.wording.tile_text import TURNED_OFF
+from helios_desktop.qt.wording.tile_text import TURNED_OFF, uptime_value
 
 MAX_HISTORY: Final = 5
 _TEST_S: Final = 1.0
@@ -249,10 +249,14 @@ class NodeDetails(DetailsPage):
             ("Entries behind", lambda node: amount_text(node.lag)),
             ("Round trip, p50", unless_off(Topic.LATENCY, lambda node: latency_text(_median(node)))),
             ("Round trip, p99", unless_off(Topic.LATENCY, _p99)),
-            ("Uptime", unless_off(Topic.UPTIME, _uptime)),
+            ("Uptime", unless_off(Topic.UPTIME, self._uptime)),
             ("Snapshot at", unless_off(Topic.SNAPSHOT, self._snapshot)),
             *self._storage_values(),
         )
+
+    def _uptime(self, node: NodeState) -> str:
+        observer = observers_by_node(self._view.state.observers.values()).get(node.id)
+        return uptime_value(node, observer, self._view.now_ns, is_old=node.is_stale).text if observer else UNKNOWN
 
     def _storage_values(self) -> Iterator[tuple[str, Callable[[NodeState], str]]]:
         """Yield what members report about their disks, databases and certificates, if they do."""
@@ -320,10 +324,6 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
     if leader := report.status.value.leader:
         return strong, f"It follows {leader}."
     return strong, "It does not know of a leader." if report.status.value.has_leader is False else ""
-
-
-def _uptime(node: NodeState) -> str:
-    return UNKNOWN if node.uptime_ns is None else age_text(node.uptime_ns)
 
 
 def _p99(node: NodeState) -> str:

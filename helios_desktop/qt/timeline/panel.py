@@ -78,12 +78,12 @@ class TimelinePanel(QWidget):
             ),
             Action(
                 "timeline.export",
-                "E&xport events…",
+                "E&xport the timeline…",
                 self.header.export.click,
                 MenuSection.RECORDINGS,
                 tip="Write events to a CSV, JSON or log file",
                 needs=needs_data,
-                synonyms="csv json download",
+                synonyms="events csv json download",
             ),
             *self._copier.create_actions(),
         )

@@ -134,7 +134,7 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
             yield TileValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
         elif not state.has_hindsight:
             yield TileValue("Lag", _count(node.lag), is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns)
-    uptime = _uptime(node, observer, now_ns, is_old=is_old)
+    uptime = uptime_value(node, observer, now_ns, is_old=is_old)
     if any(one.capabilities.has_topics for one in state.observers.values()):
         snapshot = TileValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
         for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
@@ -150,7 +150,8 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         yield TileValue("Version", report.status.value.version, is_old)
 
 
-def _uptime(node: NodeState, observer: ObserverState, now_ns: int, *, is_old: bool) -> TileValue:
+def uptime_value(node: NodeState, observer: ObserverState, now_ns: int, *, is_old: bool) -> TileValue:
+    """Return the uptime, which counts on from the last report unless that is old."""
     reported = observer.report.uptime
     if reported is None or node.uptime_ns is None:
         return TileValue("Uptime", UNKNOWN)
