@@ -7,6 +7,7 @@ import subprocess
 import sys
 import textwrap
 import time
+from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QEventLoop, QTimer
@@ -78,6 +79,31 @@ def test_lost_display_lets_main_finish_its_cleanup() -> None:
                 await asyncio.to_thread(print, "left cleanly")
     """)
     assert (ended.returncode, ended.stdout, ended.stderr) == (1, "left cleanly\n", "")
+
+
+@pytest.mark.parametrize("cause", ["os.kill(os.getpid(), signal.SIGTERM)", "QApplication.exit(1)"])
+def test_logout_does_not_interrupt_an_app_that_is_closing(tmp_path: Path, cause: str) -> None:
+    # A logout closes the windows, sends SIGTERM, and ends the X server, in any order.
+    program = textwrap.dedent(f"""
+        import asyncio, os, signal
+        from PySide6.QtWidgets import QApplication
+        from helios_desktop.__main__ import main
+        from helios_desktop.qt.app.window_host import WindowHost
+        from helios_desktop.qt.window.main_window import MainWindow
+
+        async def shut_down(self, original=WindowHost.shut_down):
+            {cause}
+            await asyncio.sleep(0.1)
+            await original(self)
+            print("left cleanly")
+
+        MainWindow.wait_closed, WindowHost.shut_down = lambda self: asyncio.sleep(0), shut_down
+        main()
+    """)
+    environment = {"HOME": str(tmp_path), "QT_QPA_PLATFORM": "offscreen"}
+    command = [sys.executable, "-c", program]
+    ended = subprocess.run(command, capture_output=True, text=True, timeout=180, env=environment)
+    assert (ended.returncode, ended.stdout) == (0, "left cleanly\n"), ended.stderr
 
 
 @pytest.mark.parametrize("name", ["SIGHUP", "SIGTERM"])

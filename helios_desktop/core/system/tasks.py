@@ -36,6 +36,19 @@ async def shielded(future: asyncio.Future[T]) -> T:
     return future.result()
 
 
+async def uninterrupted(coroutine: Coroutine[Any, Any, None]) -> None:
+    """Run a coroutine to its end. If this task is cancelled meanwhile, that takes effect afterwards."""
+    task, is_cancelled = asyncio.create_task(coroutine), False
+    while not task.done():
+        try:
+            await asyncio.wait({task})
+        except asyncio.CancelledError:
+            is_cancelled = True
+    task.result()
+    if is_cancelled:
+        raise asyncio.CancelledError
+
+
 class Tasks:
     """Runs coroutines on the running loop. `failed` is called with their exceptions, but not if they are cancelled."""
 

@@ -28,7 +28,7 @@ from helios_desktop.core.sources.source import Ask, Question
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.root import resolve_output
-from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.tasks import Tasks, uninterrupted
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt import loop
@@ -123,6 +123,15 @@ async def _main(
         notifications = AlertController(app, program, window, settings)
         asyncio.get_running_loop().set_exception_handler(ErrorReporter(window.say).handle_loop_error)
         requests = Tasks()
+
+        async def shut_down() -> None:
+            if instance is not None:
+                instance.close()
+            await requests.close()
+            await notifications.close()
+            await host.shut_down()
+            await program.fleet.end()
+
         if start.screenshot is not None:
             window.resize(*start.screenshot.size)
         window.start_page.show_demo_starting("requested", is_true=start.request.source.is_demo)
@@ -137,12 +146,8 @@ async def _main(
             restore = partial(session.run, window.say, restores=settings.current.window.reopen)
             await _show(start, host, restore)
         finally:
-            if instance is not None:
-                instance.close()
-            await requests.close()
-            await notifications.close()
-            await host.shut_down()
-            await program.fleet.end()
+            # A logout closes the window, sends a signal and ends the display, all at about the same time.
+            await uninterrupted(shut_down())
     return 0
 
 
