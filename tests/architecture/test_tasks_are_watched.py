@@ -11,6 +11,7 @@ SOURCES: Final = [path for folder in ("helios_desktop", "server") for path in (R
 STARTERS: Final = frozenset({"create_task", "ensure_future", "run_coroutine_threadsafe", "Task", "Thread", "submit"})
 WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/system/tasks.py: start": "`_end` reports its exception",
+    "helios_desktop/core/system/tasks.py: uninterrupted": "it waits for the task, and takes its result",
     "helios_desktop/cli/live_cluster.py: run": "`_on_monitor_done` passes its exception to the command",
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
     "helios_desktop/core/journal/recorder.py: open": "its failure is logged, and raises the alert `not_recording`",

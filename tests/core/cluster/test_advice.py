@@ -163,11 +163,8 @@ def test_kernel_log_is_read_as_root_if_the_login_needs_sudo() -> None:
     assert shlex.split(command)[-1].startswith("sudo journalctl -t kernel ")
 
 
-def test_after_a_crash_the_machine_is_not_in_question() -> None:
-    incident = Incident(subject="", cause="stopped", nodes=("b",), since_ns=0, phrases=("", ""), detail="crashed")
-    found = [step.what for step in steps(incident, three_live().state, str, NS)]
-    assert found[0].startswith("Find out what ended its process")
-    assert not any("machine" in what for what in found)
+def test_stop_with_an_unknown_end_asks_about_the_machine() -> None:
+    assert any("power loss" in step.why for step in steps_for("stopped", ["b"], three_live().state, NS))
 
 
 def test_cause_of_another_version_has_no_advice() -> None:

@@ -99,7 +99,8 @@ def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(detail: str, clue
     incident = Incident(subject="", cause="stopped", nodes=("n1",), since_ns=NS, phrases=("it fails", "it failed"))
     story = incident_story(replace(incident, until_ns=9 * NS, detail=detail, clues=clues), ClusterState(), UTC)
     assert story.why.endswith(f" {words}.")
-    assert any("power loss" in step.why for step in story.steps) == (clue == "stopped")
+    assert story.steps
+    assert not any("power loss" in step.why or "machine" in step.what for step in story.steps)
 
 
 def test_incident_that_is_over_needs_no_state() -> None:
