@@ -91,7 +91,7 @@ async def command(
     *, source: GivenSource, file_format: str | None, since: Instant | None, until: Instant | None, **values: Any
 ) -> int:
     """Export the events of a recording or a cluster to a file."""
-    values["has_periodic"] |= bool(source.logs)  # they have none that could be left out
+    values["has_periodic"] |= bool(source.logs)  # logs have no periodic messages to leave out
     options = ExportOptions(bounds=TimeRange(since, until), **values)
     by_name = next((kind for kind in Format if kind.suffix == options.path.suffix.lower()), Format.EVENTS)
     async with open_source(source, options) as opened:

@@ -52,7 +52,7 @@ class Step(NamedTuple):
 
 
 class Variant(NamedTuple):
-    """What replaces the texts of a rule with the same names if more is known about an incident. Empty ones do not."""
+    """More specific texts for one incident. Each overrides the rule's field of the same name, unless it is empty."""
 
     why: str = ""
     advice: Sequence[Step] = ()
@@ -115,7 +115,7 @@ class Rule:
     why:        how it affects the cluster, as a clause in the present tense. `{who}` is the role of its members
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
-    variant:    returns more exact texts for an incident
+    variant:    returns more specific texts for an incident
     advice_without_quorum: what to do instead if too few voters are left, so that the members cannot be changed
     topic:      conditions with the same one share an open incident, whose cause is that of the lowest rank
     leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
