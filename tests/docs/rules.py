@@ -4,13 +4,14 @@ from importlib import import_module
 from typing import Final
 
 from helios_desktop.core.cluster import rules
-from helios_desktop.core.cluster.rule import SETTINGS, Rule, Scope
+from helios_desktop.core.cluster.rule import Rule, Scope
 
 HEAD: Final = """\
 # Rules
 
 Each incident has a cause: the first of these rules that explains it. The table has the first steps of its advice;
-*Why?* and the report have all of them, with commands. A rule finds nothing if the servers do not report what it reads.
+*Why?* and the report have all of them. Their commands only read; a step that changes an etcd cluster links to etcd's
+instructions. A rule finds nothing if the servers do not report what it reads.
 
 An *effect* is an incident only while no cause is known. A *condition* is an incident of its own, whatever else happens.
 *Planned work* has no alert.
@@ -48,7 +49,7 @@ MIXIN_ALERTS: Final = {
 }
 """Each with a remark, which it needs if no rule names it in `mixin_alerts`."""
 _WORDS: Final = {
-    **{name: f"its {name.replace('_', ' ')}" for name in ("host", "member_id", "endpoint", "port", *SETTINGS)},
+    "host": "its host",
     "nodes": "the member",
     "node": "the member",
     "ends": "the two members",

@@ -65,7 +65,9 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
         return statement(one.what, one.more, "- ") + cited
 
     def advice(steps: Sequence[Step]) -> list[list[Content]]:
-        return [[*statement(step.what, step.why, "- "), *_command_rows(step.command, width)] for step in steps]
+        return [
+            [*statement(step.what, step.why, "- "), *_command_rows(step.command or step.link, width)] for step in steps
+        ]
 
     if incident is None:
         health = moment.health

@@ -1,4 +1,8 @@
-"""What to do about the state of a cluster: the advice of the rules behind its incidents, filled in for its members."""
+"""What to do about the state of a cluster: the advice of the rules behind its incidents, filled in for its members.
+
+Commands only read, and are built here when they are shown. Each value in them is checked here too, because the state
+can come from the checkpoint of a stranger's recording.
+"""
 
 import re
 import shlex
@@ -11,21 +15,26 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.replication import HIGH_LAG
-from helios_desktop.core.cluster.rule import ON_HOST, SETTINGS, Rule, Step
+from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 from helios_desktop.core.cluster.rules import RULES, root_cause
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.incident import Incident, Votes
-from helios_desktop.core.model.report import Capabilities, Role
+from helios_desktop.core.model.observation import ToolAccess
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.address import WILDCARD_HOSTS
 from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.registry import SOURCES
 
 MAX_STEPS: Final = 6
 _MINUTE_NS: Final = 60 * NS
 _PLAIN_WORDS: Final = re.compile(r"[\w ./=,-]+")
-_PLAIN_HOST: Final = re.compile(r"[\w.:-]+", re.ASCII)
-_FOR_ROOT: Final = ("journalctl ", "dmesg ", "nft ", "ionice ", "ss ")
+_PLAIN_HOST: Final = re.compile(r"[\w:][\w.:-]*", re.ASCII)
+_SSH_SETTINGS: Final = ("User", "Port", "HostName", "HostKeyAlias", "ProxyJump")
+_SSH_VALUE: Final = re.compile(r"[\w:\[][\w.:@,/\[\]-]{0,500}", re.ASCII)
+_FOR_ROOT: Final = ("journalctl ", "dmesg ", "nft ", "ss ")
 """For other users, these programs fail, or leave things out without an error."""
 TimeText = Callable[[int], str]
 """Formats a time in nanoseconds since the Unix epoch."""
@@ -34,18 +43,20 @@ TimeText = Callable[[int], str]
 class _Logins(NamedTuple):
     """The arguments of ssh for the machine of a member, and for one that should reach it; none to run it here.
 
+    tool:    for the machine from which the monitor reaches the server that `{etcdctl}` asks
     members: by login, the member whose machine it reaches
     """
 
     own: tuple[str, ...]
     peer: tuple[str, ...]
+    tool: tuple[str, ...]
     members: Mapping[tuple[str, ...], str]
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: int | None = None) -> list[Step]:
     """Return the advice for an incident; none for a cause that only another version knows.
 
-    Values in commands are quoted for a POSIX shell. A command that needs an unknown value is left out.
+    Commands are for a POSIX shell. A command is left out if one of its values is unknown or unusual.
 
     over_ns: when it ended, or was last seen; None while it lasts
     """
@@ -54,39 +65,27 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         return []
     hosts = _find_hosts(state)
     node = nodes[0] if nodes else ""
-    peers = [hosts.get(one, one) for one in state.members if one not in nodes]
-    values = {
-        "nodes": members_text(nodes),
-        "node": node,
-        "host": hosts.get(node, node),
-        "member_id": state.members[node].member_id if node in state.members else "",
-        # Not the address of our connection, which can be that of a tunnel or an SSH server.
-        "endpoint": state.members[node].address if node in state.members else "",
-        "peers": members_text(peers),
-        "at": time_text(incident.since_ns),
-    }
+    host = hosts.get(node, node)
     words = {
-        name: value or ("the other members" if name == "peers" else "the cluster") for name, value in values.items()
+        "nodes": members_text(nodes) or "the cluster",
+        "node": node or "the cluster",
+        # All other views have only its name.
+        "host": (node if host == node else f"{node} ({host})") or "the cluster",
+        "peers": members_text([hosts[peer] for peer in state.members if peer not in nodes]) or "the other members",
+        "at": time_text(incident.since_ns),
+        "pl": "s" * (len(nodes) > 1),
     }
-    if values["host"] != node:  # all other views have only its name
-        words["host"] = f"{node} ({values['host']})"
-    values["host"] = _host(state, node)  # a command cannot use the id instead
-    arguments = {name: shlex.quote(value) for name, value in values.items() if _is_safe_argument(value)}
-    capabilities = _best_capabilities(state, nodes)
-    if (port := values["endpoint"].rpartition(":")[2]).isdecimal():
-        arguments["port"] = port
-    arguments["other_id"] = shlex.quote(
-        next(filter(_is_safe_argument, _successor_ids(state, nodes)), "OTHER_MEMBER_ID")
-    )
-    arguments |= _settings(state, incident.cause, node)
-    arguments["period"] = _period(incident.since_ns, over_ns)
-    own = _own_login(state, node, capabilities)
-    members = {_proved_login(state, one): one for one in state.members} | {own: node}
-    logins = _Logins(own, _peer_login(state, nodes, capabilities), members)
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
-    words["pl"] = "s" * (len(nodes) > 1)
-    is_embedded = capabilities.programs.get("process", "etcd") != "etcd"
-    words["same_process"] = " The API server of this node is in the same process, and restarts too." * is_embedded
+    period, server = _period(incident.since_ns, over_ns), _best_server(state, nodes)
+    programs = dict(SOURCES[server.source].reader.programs(server.capabilities, period))
+    has_procedures = bool(programs)
+    tool = server.capabilities.tool
+    login = _ssh_arguments(tool)
+    if tool is not None and tool.host and not login:
+        programs.pop("etcdctl", None)  # on this machine, its endpoint would be another server
+    arguments = programs | _address_arguments(state, node) | {"period": period}
+    members = {_proved_login(state, member): member for member in state.members}
+    logins = _Logins(_own_login(state, node), _peer_login(state, nodes) or login, login, members)
     found = _templates(rule, incident, state.health.votes, is_over=over_ns is not None)
     if over_ns is None and incident.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
@@ -97,7 +96,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         Step(
             step.what.format_map(words),
             step.why.format_map(words),
-            _command(step.command, arguments, logins, capabilities),
+            _command(step.command, arguments, logins),
+            step.link if has_procedures else "",
         )
         for step in found
     ]
@@ -110,14 +110,6 @@ def _templates(rule: Rule, incident: Incident, votes: Votes | None, *, is_over: 
         advice = rule.advice_without_quorum
     root = root_cause(rule.name, incident.clues)
     return [*(review if is_over and review is not None else advice), *((root and root.review) or ())]
-
-
-def _settings(state: ClusterState, cause: str, node: str) -> dict[str, str]:
-    """Return the `SETTINGS` of a member for a command, as far as the source has found them with the cause."""
-    conditions = (one for observer in state.observers.values() for one in observer.report.conditions)
-    known = next((one.settings for one in conditions if one.cause == cause and node in one.nodes), {})
-    values = {name: known.get(name, "") for name in SETTINGS}
-    return {name: shlex.quote(one) if _is_safe_argument(one) else name.upper() for name, one in values.items()}
 
 
 def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
@@ -148,70 +140,72 @@ def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step
     return found or list(_lag_steps(state, node))
 
 
-def _is_safe_argument(value: str) -> bool:
-    """Return whether a value from a server cannot be taken for an option, or control the terminal."""
-    return bool(value) and value.isprintable() and not value.startswith("-")
+def _address_arguments(state: ClusterState, node: str) -> dict[str, str]:
+    """Return the member's own address for a command. That of our connection can be a tunnel or an SSH server."""
+    host = _host(state, node)
+    if not _PLAIN_HOST.fullmatch(host):
+        return {}
+    port = state.members[node].address.rpartition(":")[2]
+    endpoint = f"'[{host}]:{port}'" if ":" in host else f"{host}:{port}"
+    return {"host": host} | ({"port": port, "endpoint": endpoint} if port.isdecimal() else {})
 
 
-def _best_capabilities(state: ClusterState, nodes: Sequence[str]) -> Capabilities:
-    """Return those of the server that is most likely to carry out a command: a voter that is well."""
+def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
+    """Return the server that a command should ask: a voter that is well, and if possible not the leader."""
 
     def doubts(observer: ObserverState) -> tuple[object, ...]:
         member = state.health.members.get(observer.node or "")
         is_unfit = member is None or member.is_lost or member.role is Role.LEARNER
-        return not observer.capabilities.programs, observer.is_down, is_unfit, observer.node in nodes, observer.name
+        is_leader = member is not None and member.role is Role.LEADER
+        is_gateway = not observer.capabilities.is_own_process
+        return is_gateway, observer.is_down, is_unfit, observer.node in nodes, is_leader, observer.name
 
-    best = min(state.observers.values(), key=doubts, default=None)
-    return Capabilities() if best is None else best.capabilities
+    return min(state.observers.values(), key=doubts, default=ObserverState(""))
+
+
+def _ssh_arguments(access: ToolAccess | None) -> tuple[str, ...]:
+    """Return the arguments of ssh for the machine; none if there is none, or if a recording has planted others."""
+    if access is None:
+        return ()
+    settings = {name: access.ssh_settings[name] for name in _SSH_SETTINGS if name in access.ssh_settings}
+    if not all(map(_SSH_VALUE.fullmatch, (access.host, *settings.values()))):
+        return ()
+    return (*(f"-o{name}={value}" for name, value in settings.items()), access.host)
 
 
 def _proved_login(state: ClusterState, node: str) -> tuple[str, ...]:
     """Return the login with which the monitor has reached the machine of a member; none if it has not."""
-    known = (one.capabilities for one in state.observers.values() if one.node == node)
-    return next((one.login for one in known if one.is_own_login), ())
+    known = (observer.capabilities.tool for observer in state.observers.values() if observer.node == node)
+    return _ssh_arguments(next((tool for tool in known if tool is not None and tool.is_own_host), None))
 
 
-def _own_login(state: ClusterState, node: str, best: Capabilities) -> tuple[str, ...]:
-    """Return the login that has worked. Otherwise the settings of another host, such as its jump host, are tried."""
+def _own_login(state: ClusterState, node: str) -> tuple[str, ...]:
+    """Return the login that has worked, or else the member's host."""
     host = _host(state, node)
-    if login := _proved_login(state, node):
-        return login
-    if _is_loopback(host) or not _is_safe_argument(host):
-        return ()
-    if not (best.login and _PLAIN_HOST.fullmatch(host)):  # ssh can pass a HostName to a shell
-        return (host,)
-    settings = (word for word in best.login if not word.startswith(("-oHostName=", "-oHostKeyAlias=")))
-    return (f"-oHostName={host}", *settings)
+    return _proved_login(state, node) or ((host,) if _PLAIN_HOST.fullmatch(host) and not _is_loopback(host) else ())
 
 
-def _peer_login(state: ClusterState, nodes: Sequence[str], best: Capabilities) -> tuple[str, ...]:
+def _peer_login(state: ClusterState, nodes: Sequence[str]) -> tuple[str, ...]:
     """Return the login for the other end of a link to the first member. Its address may be of no use from here."""
     ends = (node for node in nodes[1:] if node in state.health.members and not state.health.members[node].is_lost)
-    return next(filter(None, (_proved_login(state, node) for node in ends)), best.login)
+    return next(filter(None, (_proved_login(state, node) for node in ends)), ())
 
 
-def _program(program: str, template: str, period: str) -> str:
-    """Return a program with its options, but without those that the template sets itself."""
-    words = [word for word in shlex.split(program) if "=" not in word or f" {word.partition('=')[0]}=" not in template]
-    return " ".join(period if word == "{period}" else shlex.quote(word) for word in words)
-
-
-def _command(template: str, arguments: Mapping[str, str], logins: _Logins, capabilities: Capabilities) -> str:
+def _command(template: str, arguments: Mapping[str, str], logins: _Logins) -> str:
     """Fill in a command. If it is for another machine, it runs there with ssh."""
     try:
-        programs = {name: _program(one, template, arguments["period"]) for name, one in capabilities.programs.items()}
-        command = template.removeprefix(ON_HOST).format_map({**arguments, **programs})
-    except (KeyError, ValueError):
+        command = template.removeprefix(ON_HOST).format_map(arguments)
+    except KeyError:
         return ""
     if template.removeprefix(ON_HOST).startswith(_FOR_ROOT):
-        command = capabilities.programs.get("sudo", "") + command
+        command = arguments.get("sudo", "") + command
     is_tool = "{etcdctl}" in template
-    if is_tool and capabilities.has_tool_there:
-        login = capabilities.login
+    if is_tool:
+        login = logins.tool
     elif template.startswith(ON_HOST):
         login = logins.own
     else:
-        login = logins.peer if not is_tool and ("{host}" in template or "{endpoint}" in template) else ()
+        login = logins.peer if "{host}" in template or "{endpoint}" in template else ()
     if not login:
         return command
     may_ask = is_tool or command.startswith("sudo ")  # for a password
@@ -231,13 +225,6 @@ def _destination_comment(login: Sequence[str], member: str) -> str:
     name = member if _PLAIN_HOST.fullmatch(member) else address
     is_plain = address and all(map(_PLAIN_HOST.fullmatch, (name, login[-1])))
     return f" # runs on {name}, with the SSH settings of {login[-1]}" if is_plain else ""
-
-
-def _successor_ids(state: ClusterState, nodes: Sequence[str]) -> Iterator[str]:
-    """Yield the ids of the other members that could become leader."""
-    for node, member in state.health.members.items():
-        if node not in nodes and node in state.members and member.role is Role.FOLLOWER and not member.label:
-            yield state.members[node].member_id
 
 
 def _is_loopback(host: str) -> bool:
@@ -300,7 +287,8 @@ def _lag_steps(state: ClusterState, node: str) -> Iterator[Step]:
 def _host(state: ClusterState, node: str) -> str:
     """Return the host in the address of a member; "" if that is unknown."""
     address = state.members[node].address if node in state.members else ""
-    return address.rpartition("://")[2].rpartition(":")[0].strip("[]")
+    host = address.rpartition("://")[2].rpartition(":")[0].strip("[]")
+    return "" if host in WILDCARD_HOSTS else host
 
 
 def _find_hosts(state: ClusterState) -> dict[str, str]:

@@ -110,7 +110,7 @@ class IncidentStory:
             "Timeline": [f"{time_text(at_ns, self.zone)} {_joined(what, more)}" for at_ns, what, more in self.marks],
             "Evidence": [f"{_joined(one.what, one.more)}\n    {one.citation}".rstrip() for one in self.evidence],
             "What to do": [
-                _joined(step.what, step.why) + (f"\n    {step.command}" if step.command else "") for step in self.steps
+                f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps
             ],
         }
         parts = [f"{_joined(self.title, self.duration)}\n{self.period}", self.why]

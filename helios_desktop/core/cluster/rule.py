@@ -22,8 +22,6 @@ from helios_desktop.core.model.report import MemberReport, ProvedCondition
 from helios_desktop.core.model.sentences import as_sentence, members_text
 
 ON_HOST: Final = "ssh {host} "
-SETTINGS: Final = ("data_dir", "peer_urls", "peer_address")
-"""Those of a member that a command can contain. One that is unknown stays in it as its name in capitals."""
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 
 
@@ -38,17 +36,19 @@ class Scope(Enum):
 class Step(NamedTuple):
     """One step of advice. It must be safe even if the diagnosis is wrong.
 
-    All texts can contain `{nodes}`, `{node}`, `{host}`, `{member_id}`, `{endpoint}`, `{peers}`, `{at}`, `{pl}` for
-    a plural, `{ends}` for the two sides of its links, and `{same_process}` for a sentence on what restarts with it.
-    A command can also contain the names in `Capabilities.programs`, and is left out if the source lacks
-    one of them. `{period}` is the options of journalctl for the time of the incident, `{log}` prints the member's log,
-    `{other_id}` is the id of a healthy follower, `{port}` that of `{endpoint}`. It can also contain the `SETTINGS`.
-    After `ON_HOST`, a command runs on the member's machine. Over SSH, another one with its address runs on a peer's.
+    The sentences can contain `{nodes}`, `{node}`, `{host}`, `{peers}`, `{at}`, `{pl}` for a plural, and `{ends}` for
+    the two sides of its links.
+
+    command: it only reads. It can contain `{host}`, `{endpoint}`, its `{port}`, `{period}` for the options of
+             journalctl, and the names in `Reader.programs`. It is left out if one of them is unknown. After `ON_HOST`,
+             it runs on the member's machine. Over SSH, another one with the member's address runs on a peer's
+    link:    for a step that changes something, one of the `procedures`. It is left out for other servers than etcd
     """
 
     what: str
     why: str = ""
     command: str = ""
+    link: str = ""
 
 
 class Variant(NamedTuple):

@@ -7,6 +7,7 @@ One lack of space is one incident, whose cause is `key_flood` or `no_compaction`
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import NEARLY_FULL, find_alarm, measured_members, quota_share
@@ -36,22 +37,20 @@ _URGENT_PERCENT: Final = 95
 _ROOT_CAUSES: Final = ("key_flood", "no_compaction")
 _CAUSES: Final = (*_ROOT_CAUSES, "low_space", "filling_up")
 
-_BACK_UP: Final = Step("Back up the data.", command="{etcdctl} snapshot save backup.db")
+_BACK_UP: Final = Step("Back up the data.", "Use a new file, and keep all earlier backups.", link=procedures.BACK_UP)
 _COMPACT: Final = Step(
-    "Compact the history, up to the revision in the status.",
-    "That deletes the old versions of all keys for good.",
-    "{etcdctl} --command-timeout=5m compact --physical REVISION",
+    "Compact the history.", "That deletes the old versions of all keys for good.", link=procedures.COMPACT
 )
 _DEFRAGMENT: Final = Step(
     "Then defragment one member at a time, the leader last.",
     "Only that makes the file smaller. A member does not respond while it is being defragmented.",
-    "{etcdctl} --endpoints=MEMBER --command-timeout=5m defrag",
+    link=procedures.FREE_SPACE,
 )
 FREE_SPACE: Final = (_BACK_UP, _COMPACT, _DEFRAGMENT)
 COUNT_KEYS: Final = Step(
     "Find the prefix with the most keys, and stop the client that creates them.",
-    "A compaction does not remove keys that still exist. This command reads all keys, so send it to a follower.",
-    "{etcdctl} --endpoints=MEMBER --command-timeout=5m get --from-key / --keys-only"
+    "A compaction does not remove keys that still exist. Listing all keys can slow a member down.",
+    "{etcdctl} --command-timeout=5m get --from-key / --keys-only"
     " | grep . | sed -E 's,/[^/]*$|[0-9]+$,,' | cut -d/ -f1-3 | sort | uniq -c | sort -rn | head",
 )
 COMPACT_REGULARLY: Final = Step(
@@ -66,9 +65,8 @@ REMEDIES: Final = {
         Step(
             "Delete the keys that are not needed, if possible through their application.",
             "If all are needed, raise --quota-backend-bytes on all members instead.",
-            "{etcdctl} del --prefix PREFIX",
         ),
-        _COMPACT._replace(what="Only after that, compact the history up to the revision in the status."),
+        _COMPACT._replace(what="Only after that, compact the history."),
         _DEFRAGMENT,
     ),
     HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),

@@ -3,52 +3,33 @@
 from itertools import takewhile
 from typing import Final
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
 
 READ_LOG: Final = ON_HOST + "{log}"
-BACK_UP: Final = Step("Back up the data.", "Run etcdctl against a healthy member.", "{etcdctl} snapshot save backup.db")
-_REMOVE: Final = Step(
-    "Copy the next steps, and remove {node} from the cluster.",
-    "If that fails, no quorum may be left. Then stop here, and bring back other members first.",
-    "{etcdctl} member remove {member_id}",
+BACK_UP: Final = Step(
+    "Back up the data of a healthy member.", "Use a new file, and keep all earlier backups.", link=procedures.BACK_UP
 )
-ADD_AGAIN: Final = (
+_DISTRIBUTION: Final = "If a distribution such as k3s or kubeadm manages etcd, follow its instructions instead."
+ADD_AGAIN: Final = Step(
+    "Move the data of {node} aside, and add it as a new member.",
+    f"Keep that data until the cluster is healthy. {_DISTRIBUTION}",
+    link=procedures.CHANGE_MEMBERS,
+)
+REPLACE: Final = (
+    BACK_UP,
     Step(
-        "On the machine of {node} only: stop it, and move its data aside, including a separate --wal-dir.",
-        "For a static pod, move its manifest away, and run only `mv`. Keep the data until the cluster is healthy.",
-        ON_HOST + "systemctl stop {unit} && mv -T {data_dir}/member {data_dir}/member.old",
-    ),
-    Step(
-        "Add it as a learner, and start it with the --initial-cluster and --initial-cluster-state that this prints.",
-        "A learner does not count towards the quorum, so a failed start does no harm.",
-        "{etcdctl} member add {node} --learner --peer-urls={peer_urls}",
-    ),
-    Step(
-        "Promote it to a voting member, with the ID that was printed.",
-        "This is refused until it has caught up.",
-        "{etcdctl} member promote NEW_ID",
+        "Replace {node}, but only while the other members have a quorum.",
+        f"Keep its data until the cluster is healthy. {_DISTRIBUTION}",
+        link=procedures.REPLACE_MEMBER,
     ),
 )
-REPLACE: Final = (BACK_UP, _REMOVE, *ADD_AGAIN)
 _RESTORE: Final = (
+    Step("Do not remove any member, and do not delete anything.", "Without a quorum, {node} cannot be replaced."),
     Step(
-        "Do not remove any member, and do not delete anything.",
-        "Without a quorum, {node} cannot be replaced. Continue only if no quorum can be started with its own data.",
-    ),
-    Step(
-        "Save the data of a member that is still running.",
-        "If none is, use an intact member/snap/db with --skip-hash-check, or a backup. Later writes are lost.",
-        "{etcdctl} snapshot save backup.db",
-    ),
-    Step(
-        "Stop all members, and restore that file on each one, into a new folder.",
-        "The old folders stay as they are. Each member gets its own name and URL, and the same member list.",
-        "{etcdutl} snapshot restore backup.db --data-dir={data_dir}.restored --name={node}"
-        " --initial-advertise-peer-urls={peer_urls} --initial-cluster=NAME=URL,NAME=URL,…",
-    ),
-    Step(
-        "Give the new folders the owner of the old ones, and start all members with them as --data-dir.",
-        "Then restart clients that watch or cache keys, such as Kubernetes' API servers.",
+        "If no quorum can be started with its own data, restore the cluster from a backup.",
+        f"Later writes are lost, so keep the old data folders. {_DISTRIBUTION}",
+        link=procedures.RESTORE,
     ),
 )
 CHECK_DISK: Final = Step(

@@ -136,7 +136,6 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
     host:         the machine from which the monitor reaches the server, as ssh knows it; "" for this one
     ssh_settings: what ssh needs beyond its configuration of that host
     is_own_host:  the server runs on that host
-    has_files_here: the certificates are on this machine, and not on that host
     """
 
     options: Mapping[str, str] = MappingProxyType({})
@@ -144,12 +143,6 @@ class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
     needs_sudo: bool = False
     ssh_settings: Mapping[str, str] = MappingProxyType({})
     is_own_host: bool = False
-    has_files_here: bool = False
-
-    @property
-    def runs_on_host(self) -> bool:
-        """Whether the tool has to run on `host`."""
-        return bool(self.host) and not self.has_files_here
 
 
 class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):

@@ -26,7 +26,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Slowdown
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation, Slowdown, ToolAccess
 from helios_desktop.core.model.timestamps import NS
 
 T = TypeVar("T")
@@ -102,9 +102,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     numbers_messages:   lost messages are counted, and not estimated
     dialect:            the variant of its protocol, only to be shown
     without_metrics:    what cannot be seen if a member serves no metrics, and what helps; "" if it has none anyway
-    programs:           fills the placeholders in the commands of advice, such as `{etcdctl}`
-    login:              the arguments of ssh for the machine from which the monitor reaches it; none without SSH
-    is_own_login:       that machine is the server's own; has_tool_there: `{etcdctl}` has to run on it
+    tool:               how the cluster's own command line tool reaches it; None if that is unknown
+    layout:             how its process is run, in the source's own terms; "" if that is unknown
     """
 
     server: str = "server"
@@ -121,10 +120,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     numbers_messages: bool = False
     dialect: str = ""
     without_metrics: str = ""
-    programs: Mapping[str, str] = MappingProxyType({})
-    login: tuple[str, ...] = ()
-    is_own_login: bool = False
-    has_tool_there: bool = False
+    tool: ToolAccess | None = None
+    layout: str = ""
 
     def role_text(self, role: Role) -> str:
         """Return what a role that this server reports is called, in lower case."""
@@ -371,7 +368,6 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     since_ns: when it began; None if that is unknown
     severity: NOTICE for a note, CRITICAL if writes are stopped or data may be lost
     detail:   what was measured, in a few words; value: the number in it
-    settings: those of its member that the advice needs, by the names in `rule.SETTINGS`
 
     Only with `Capabilities.has_hindsight`:
 
@@ -388,7 +384,6 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     severity: Severity = Severity.WARNING
     detail: str = ""
     value: float | None = None
-    settings: Mapping[str, str] = {}
     is_lost: bool = False
     outage: Outage | None = None
 

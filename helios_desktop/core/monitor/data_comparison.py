@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Final
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.data_comparison import ComparedData, comparisons
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.sentences import names_text
@@ -55,7 +56,7 @@ class ComparisonResult:
         return (
             "A second comparison confirmed that. Back up the data of all members. Then make sure that the leader is "
             f"one of {names_text(largest)}, and replace {names_text(different)}: "
-            "remove one member at a time, and add it again with an empty folder."
+            f"one member at a time, as described at {procedures.REPAIR_DATA}"
         )
 
 

@@ -22,6 +22,8 @@ _SSH_USER: Final = re.compile(r"(\w[\w.@-]{0,99})?", re.ASCII)
 _SSH_LOCATION: Final = re.compile(r"(?:\[([^]]*)\]|([^:]*))(?::([0-9]{1,5}))?")
 _INVALID_SSH: Final = "This is not an SSH address: enter ssh://[user@]host[:port], like ssh://admin@cp1."
 _INVALID_JUMP_HOST: Final = "This is not a jump host: enter [user@]host[:port], like admin@bastion."
+WILDCARD_HOSTS: Final = frozenset({"0.0.0.0", "::"})  # noqa: S104 - nothing listens here
+"""A server can listen on these, but they name no machine."""
 _MAX_PORT: Final = 65535
 
 

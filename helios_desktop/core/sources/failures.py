@@ -153,13 +153,14 @@ _MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
         "It reconnects after a pause. The log has the details; please report this bug.",
     ),
 }
+_ROLES: Final = "https://etcd.io/docs/v3.5/op-guide/authentication/rbac/"
 _MEMBER_MESSAGES: Final = {
     Cause.NOT_FOUND: ("This is not the client port of etcd.", "Check the port; it is 2379 by default."),
     Cause.SERVER_ERROR: ("The member returned an error.", "If it persists, check the member's log."),
     Cause.BAD_CREDENTIALS: ("Login failed.", "Check the username and the password of the etcd user."),
     Cause.NOT_ADMIN: (
         "Access denied: this etcd user lacks a role.",
-        "Run `etcdctl user grant-role USER root`. Without --user, USER is the common name of the client certificate.",
+        f"Grant it the role root ({_ROLES}). Without --user, the user is the common name of the client certificate.",
     ),
 }
 """They replace the messages above for the members of etcd."""
@@ -169,8 +170,8 @@ _NEXT_STEPS: Final = {
     "ssh is not installed": "Install the OpenSSH client (openssh-client).",
     "the ssh of Windows": "Run this program in WSL, or connect with etcd:// through a tunnel.",
     "has changed": (
-        "Someone may be intercepting the connection. If the machine was reinstalled, remove its old key with "
-        "`ssh-keygen -R HOST`, and reconnect."
+        "Someone may be intercepting the connection. If the machine was reinstalled, remove its old key from "
+        "known_hosts, and reconnect."
     ),
     "no user to ask:": "Use a key without a passphrase or in ssh-agent, and add each host to known_hosts.",
     "it needs a password": f"Run this in a terminal, or allow the account sudo without a password. {_OWN_FILES}",
@@ -179,8 +180,7 @@ _NEXT_STEPS: Final = {
     "has no openssl": f"Install openssl there. {_OWN_FILES}",
     "has no bash": f"Install bash there. {_OWN_FILES}",
     "sshd refused another session": "Set MaxSessions to at least 3 in its sshd_config, then reconnect.",
-    "the node's client certificate": "Renew it on the node, for example with `kubeadm certs renew all`. The new one "
-    "is used immediately.",
+    "the node's client certificate": "Renew it on the node. The new one is used immediately.",
     "by the node's CA": "Check that etcd's certificates on the node have not expired, and fit any --tls-server-name.",
     "the node has the certificates": "Check the port, or remove the files of the earlier installation.",
     "no certificates in a known place": "Set a CA file, a client certificate and its key: SSH then forwards the port.",

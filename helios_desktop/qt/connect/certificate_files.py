@@ -7,15 +7,10 @@ from typing import Final, NamedTuple
 from helios_desktop.core.model.formatting import TimeStyle, date_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.tls import Tls, TrustError
-from helios_desktop.core.sources.x509 import X509, read_pem
+from helios_desktop.core.sources.x509 import read_pem
 
 _MAX_BYTES: Final = 2**20
 _KEY: Final = b"PRIVATE KEY-----"
-_KUBEADM_NAMES: Final = {
-    "kube-etcd-healthcheck-client": "etcd-healthcheck-client",
-    "kube-apiserver-etcd-client": "apiserver-etcd-client",
-}
-"""By subject: the name of a certificate in `kubeadm certs renew`."""
 
 
 class FileNote(NamedTuple):
@@ -77,12 +72,6 @@ def describe_key(path: str, cert_path: str) -> FileNote:
     except TrustError:
         return FileNote("Does not match the client certificate", is_problem=True)
     return FileNote("Matches the client certificate" if path else "In the file of the client certificate")
-
-
-def renewal_command(certificate: X509) -> str:
-    """Return the command that renews a certificate of kubeadm; "" for any other."""
-    name = _KUBEADM_NAMES.get(certificate.subject)
-    return f"sudo kubeadm certs renew {name}" if name else ""
 
 
 def day_text(time_s: int) -> str:

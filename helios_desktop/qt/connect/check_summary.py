@@ -17,7 +17,7 @@ from helios_desktop.core.monitor.connection_check import check_plan
 from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.sources.tls import client_certificate
-from helios_desktop.qt.connect.certificate_files import day_text, renewal_command
+from helios_desktop.qt.connect.certificate_files import day_text
 
 _PHRASES: Final = {
     CheckStep.ADDRESS: ("{port} is open", "{port} cannot be reached"),
@@ -81,7 +81,6 @@ class CheckSummary:
     """What the dialog shows of a test.
 
     outcome:    None if there is no verdict
-    command:    does what `advice` says, "" for none
     field:      the name of the row of `ConnectForm` that can fix the failure, "" for none
     offers_ssh: SSH would need none of the files that have failed
     """
@@ -92,7 +91,6 @@ class CheckSummary:
     steps: tuple[SummaryRow, ...] = ()
     members: tuple[SummaryRow, ...] = ()
     advice: str = ""
-    command: str = ""
     field: str = ""
     offers_ssh: bool = False
 
@@ -235,10 +233,9 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     certificate = client_certificate(config.tls) if "your client certificate expired" in failure.text else None
     if certificate is None:
         return summary
-    ago, command = age_text(now_ns - certificate.expires_s * NS), renewal_command(certificate)
-    where = " on a control plane node, then copy the new certificate and key to this machine" if command else ""
+    ago = age_text(now_ns - certificate.expires_s * NS)
     detail = f"It was valid until {day_text(certificate.expires_s)}, {ago} ago."
-    return replace(summary, detail=detail, advice=f"Renew it{where}.", command=command)
+    return replace(summary, detail=detail, advice="Renew it, then copy the new certificate and key to this machine.")
 
 
 def _field_of(failure: CheckResult, address: Address) -> str:

@@ -7,7 +7,7 @@ from typing import Final
 
 from PySide6.QtCore import QPointF, QSize, Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QGuiApplication, QPainter, QPaintEvent
-from PySide6.QtWidgets import QFrame, QHBoxLayout, QLabel, QPushButton, QSizePolicy, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QFrame, QLabel, QPushButton, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import plain_numbers
@@ -56,15 +56,13 @@ class ConnectionTest(QWidget):
         self.summary = CheckSummary("")
         self.button, self.copy = QPushButton(), QPushButton("Copy details")
         self.verdict = _VerdictBox()
-        self.advice, self.command = make_note(), make_note(kind="")
-        self.copy_command = FlatButton("", "copy")
+        self.advice = make_note()
         self.use_ssh = FlatButton("Or use etcd over SSH, which needs no local files", opens=True)
         self._steps, self._members = stacked(spacing=0), stacked(spacing=0)
         self._members_title, self._advice_title = (
             make_label("Members", kind="heading"),
             make_label("What to do", kind="heading"),
         )
-        self._command_box = QFrame()
         self._build()
         self.clear()
 
@@ -121,13 +119,11 @@ class ConnectionTest(QWidget):
         _fill(self._steps, summary.steps, None)
         _fill(self._members, summary.members, names)
         show_text(self.advice, summary.advice)
-        show_text(self.command, summary.command.replace(" renew ", " renew \\\n  "))
         for widget, is_shown in (
             (self.copy, has_verdict and (summary.outcome is not Outcome.OK or any(row.note for row in summary.steps))),
             (self._members_title, summary.members),
             (self._advice_title, summary.advice),
             (self.advice, summary.advice),
-            (self._command_box, summary.command),
             (self.use_ssh, summary.offers_ssh),
         ):
             widget.setHidden(not is_shown)
@@ -149,14 +145,6 @@ class ConnectionTest(QWidget):
         self.copy.clicked.connect(self._copy_details)
         self.use_ssh.set_end_symbol("chevron_right")
         self.use_ssh.clicked.connect(self.ssh_requested)
-        self.copy_command.setAccessibleName("Copy the command")
-        self.copy_command.clicked.connect(lambda: QGuiApplication.clipboard().setText(self.summary.command))
-        self.command.setFont(theme_of(self).mono)
-        self._command_box.setProperty("kind", "verdict")
-        box = QHBoxLayout(self._command_box)
-        box.setContentsMargins(_INSET, GAP, GAP, GAP)
-        box.addWidget(self.command, 1)
-        box.addWidget(self.copy_command)
         for title in (self._members_title, self._advice_title):
             title.setContentsMargins(_INSET, 14, _INSET, SPACE)
             title.setIndent(0)
@@ -165,7 +153,7 @@ class ConnectionTest(QWidget):
         link.setContentsMargins(GAP, SPACE, 0, 0)
         column = stacked(
             *(self.verdict, self._steps, self._members_title, self._members),
-            *(self._advice_title, self.advice, self._command_box, link),
+            *(self._advice_title, self.advice, link),
             spacing=0,
         )
         column.insertSpacing(1, GAP)

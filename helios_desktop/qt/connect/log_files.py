@@ -20,10 +20,11 @@ _PURPOSE: Final = (
     "They are read on this machine, and the values of keys are never stored."
 )
 _COMMANDS: Final = (
-    ("kubeadm and RKE2", "sudo sh -c 'tar cz \\\n  /var/log/pods/kube-system_etcd-*' > cp1.tgz"),
-    ("k3s", "sudo journalctl -u k3s > cp1.log"),
-    ("etcd under systemd", "sudo journalctl -u etcd \\\n  -o short-iso-precise > cp1.log"),
+    ("kubeadm and RKE2", "(set -C; sudo sh -c 'tar cz \\\n  /var/log/pods/kube-system_etcd-*' > cp1.tgz)"),
+    ("k3s", "(set -C; sudo journalctl -u k3s > cp1.log)"),
+    ("etcd under systemd", "(set -C; sudo journalctl -u etcd \\\n  -o short-iso-precise > cp1.log)"),
 )
+"""With `set -C`, the shell does not overwrite a file, which may be the only copy of an earlier log."""
 
 
 class LogFiles(QWidget):

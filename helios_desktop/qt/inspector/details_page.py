@@ -12,6 +12,7 @@ from PySide6.QtCore import QRectF, Qt, QUrl, Signal
 from PySide6.QtGui import (
     QAction,
     QCursor,
+    QDesktopServices,
     QFont,
     QGuiApplication,
     QImage,
@@ -176,6 +177,8 @@ class DetailsPage(QWidget):
         elif link.startswith(_COMMAND):
             QGuiApplication.clipboard().setText(bytes.fromhex(link.removeprefix(_COMMAND)).decode())
             QToolTip.showText(QCursor.pos(), "Copied", self)
+        elif url.scheme() == "https":
+            QDesktopServices.openUrl(url)
         else:
             self.followed.emit(link)
 
@@ -294,7 +297,7 @@ def steps(items: Iterable[Step], shorten: Callable[[str], str] = str) -> str:
     """Return advice, with a link that copies each command. `shorten` is applied to the sentences only."""
     found = []
     for step in items:
-        found.append(cited(shorten(step.what), shorten(step.why)))
+        found.append(cited(shorten(step.what), shorten(step.why), "etcd's instructions", step.link))
         if step.command:
             link = f'<a href="{_COMMAND}{step.command.encode().hex()}" title="Copy the command">{_icon("copy")}</a>'
             found.append(

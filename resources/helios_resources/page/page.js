@@ -247,10 +247,11 @@ function member({ id, role, reachability, label: problem, term, lag }) {
   return item;
 }
 
-function step({ what, why, command }) {
+function step({ what, why, command, link }) {
   const item = element("div", "", "step");
   item.append(element("span", what), " ", element("span", why, "why"));
   if (command) item.append(element("code", command));
+  if (link) item.append(" ", Object.assign(element("a", "etcd's instructions"), { href: link, rel: "noreferrer" }));
   return item;
 }
 

@@ -116,8 +116,8 @@ class Overview:
         self._past_steps = {}
 
     def _advise(self, past: list[IncidentRow], state: ClusterState) -> list[_Steps]:
-        """Return the steps for past incidents. They are computed again if the members or their programs change."""
-        basis = state.members, [one.capabilities.programs for one in state.observers.values()]
+        """Return the steps for past incidents. They are computed again if the members or their capabilities change."""
+        basis = state.members, [observer.capabilities for observer in state.observers.values()]
         if basis != self._past_steps_basis:
             self._past_steps, self._past_steps_basis = {}, basis
         for row in past:

@@ -1,8 +1,6 @@
 """What a server reports is limited in the fold, whatever its source."""
 
 import json
-import re
-import shlex
 from collections.abc import Iterator
 from typing import Any, Final
 
@@ -81,15 +79,22 @@ def test_names_from_helios_cannot_forge_lines_and_keep_their_history() -> None:
 
 
 @pytest.mark.parametrize("hostile", ["$(reboot)", "`reboot`", "a;reboot", "a'$(reboot)'", "a reboot"])
-def test_names_from_etcd_stay_one_word_in_the_commands_of_advice(hostile: str) -> None:
+def test_hostile_names_from_etcd_are_in_no_command_of_advice(hostile: str) -> None:
     cluster = PolledCluster()
     cluster.members[1] |= {"ID": hostile, "clientURLs": [f"http://{hostile}:1"]}
     cluster.responding.pop()
     cluster.run(2)
     commands = [step.command for cause in RULES for step in steps_for(cause, ["b"], cluster.state)]
-    assert f"etcdctl member remove {shlex.quote(hostile)}" in commands
-    unquoted = (re.sub("\"'\"|'[^']*'", "", command) for command in commands)
-    assert [rest for rest in unquoted if "reboot" in rest] == []
+    assert any(commands)
+    assert [command for command in commands if "reboot" in command] == []
+
+
+def test_member_that_advertises_a_wildcard_has_the_host_of_its_peer_url() -> None:
+    cluster = PolledCluster()
+    cluster.members[1] |= {"clientURLs": ["http://0.0.0.0:2379"], "peerURLs": ["http://192.0.2.2:2380"]}
+    cluster.responding.pop()
+    cluster.run(2)
+    assert steps_for("frozen", ["b"], cluster.state)[0].command == "ssh 192.0.2.2 vmstat 1 5"
 
 
 def test_report_of_any_source_is_limited() -> None:

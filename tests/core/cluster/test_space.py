@@ -27,9 +27,9 @@ def after(course: Course, minutes: int, step_s: int = 20) -> PolledCluster:
     return cluster
 
 
-def commands(cluster: PolledCluster) -> list[str]:
-    found = " ".join(step.command for step in steps(cluster.incidents[-1], cluster.state, str)).split()
-    return [word for word in found if word in ("del", "compact", "defrag", "disarm")]
+def actions(cluster: PolledCluster) -> list[str]:
+    found = " ".join(step.what for step in steps(cluster.incidents[-1], cluster.state, str)).lower().split()
+    return [word for word in found if word in ("delete", "compact", "defragment", "disarm")]
 
 
 @pytest.mark.parametrize(
@@ -44,7 +44,7 @@ def test_database_that_is_full_within_hours_has_one_incident_with_its_cause(cour
     cluster = after(course, 32 if cause == "filling_up" else 17)
     assert cluster.story == [(cause, "", False)]
     assert "will be full in 2\xa0h" in cluster.state.health.findings[0].text
-    assert ("del" in commands(cluster)) == (cause == "key_flood")
+    assert ("delete" in actions(cluster)) == (cause == "key_flood")
 
 
 @pytest.mark.parametrize(
@@ -64,9 +64,9 @@ def test_harmless_growth_is_no_incident(course: Course) -> None:
 @pytest.mark.parametrize(
     ("keys", "used", "expected"),
     [
-        (90_000, QUOTA, ["del", "compact", "defrag", "disarm"]),
-        (50, QUOTA, ["compact", "defrag", "disarm"]),
-        (50, QUOTA // 10, ["defrag", "disarm"]),
+        (90_000, QUOTA, ["delete", "compact", "defragment", "disarm"]),
+        (50, QUOTA, ["compact", "defragment", "disarm"]),
+        (50, QUOTA // 10, ["defragment", "disarm"]),
     ],
 )
 def test_advice_for_a_full_database_fits_what_fills_it(keys: int, used: int, expected: list[str]) -> None:
@@ -74,7 +74,7 @@ def test_advice_for_a_full_database_fits_what_fills_it(keys: int, used: int, exp
     cluster.load.index, measured = 100_000, {"keys": keys, "compact_revision": 0}
     cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",), size=QUOTA, used=used, measured=measured)
     cluster.run(10)
-    assert (cluster.story, commands(cluster)) == ([("no_space", "", False)], expected)
+    assert (cluster.story, actions(cluster)) == ([("no_space", "", False)], expected)
 
 
 def test_cause_that_is_found_later_is_that_of_the_same_incident() -> None:

@@ -10,7 +10,7 @@ from zoneinfo import ZoneInfo
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster import role_history
+from helios_desktop.core.cluster import procedures, role_history
 from helios_desktop.core.export import report_reading
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
 from helios_desktop.core.journal.files import RecordingError, opened
@@ -20,6 +20,7 @@ from helios_desktop.core.model.member_colours import member_colours
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.state_at import state_then
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
+from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
 from tests.core.export.reported import Element, record, record_with_a_hole, report, section, sentences, write_note
 from tests.core.sources.etcd.captures import observations as etcd_observations
@@ -109,6 +110,14 @@ def test_nothing_in_the_file_needs_another_or_runs(stopped: Path) -> None:
     assert not re.search(r"@import|url\(", page.one("style").text)
     policy = page.one("meta", **{"http-equiv": "Content-Security-Policy"}).attributes["content"]
     assert policy == "default-src 'none'; style-src 'unsafe-inline'"
+
+
+def test_step_that_changes_etcd_is_a_link(tmp_path: Path) -> None:
+    cluster = PolledCluster(1)
+    cluster.change("a", errors=("memberID:1 alarm:NOSPACE ",))
+    cluster.run(10)
+    page = report(record(tmp_path / "full.helios", cluster.observations))
+    assert procedures.FREE_SPACE in [link.attributes["href"] for link in page.all("a")]
 
 
 def test_event_has_its_interval_and_evidence(stopped: Path) -> None:

@@ -55,16 +55,12 @@ def test_etcd_with_users_asks_for_a_login_instead_of_blaming_the_password() -> N
     assert (summary.title, summary.field) == ("Login required", "username")
 
 
-@pytest.mark.parametrize(
-    ("subject", "command"),
-    [("kube-etcd-healthcheck-client", "sudo kubeadm certs renew etcd-healthcheck-client"), ("ada", "")],
-)
-def test_only_an_expired_certificate_of_kubeadm_has_its_command(tmp_path: Path, subject: str, command: str) -> None:
-    leaf = trustme.CA().issue_cert("a", common_name=subject, not_after=datetime.now(UTC) - timedelta(days=3))
+def test_expired_client_certificate_is_named(tmp_path: Path) -> None:
+    leaf = trustme.CA().issue_cert("a", not_after=datetime.now(UTC) - timedelta(days=3))
     leaf.cert_chain_pems[0].write_to_path(path := str(tmp_path / "client.crt"))
     detail = "your client certificate expired on some day"
     summary = summary_of("https://a:2379", CheckStep.CLIENT_CERTIFICATE, Cause.TLS, detail, path)
-    assert (summary.title, summary.command) == ("Client certificate expired", command)
+    assert (summary.title, summary.advice[:8]) == ("Client certificate expired", "Renew it")
     assert [row.name for row in summary.steps] == [
         "Port 2379 is open",
         "Server certificate is trusted",

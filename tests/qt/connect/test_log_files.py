@@ -1,5 +1,7 @@
 """*Log files* in the Connect dialog."""
 
+import os
+import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
 
@@ -9,6 +11,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.connect.choices import ETCD, LOGS
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.connect.log_files import _COMMANDS
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
@@ -24,6 +27,14 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
     made.close()
     await made.shut_down()
     made.deleteLater()
+
+
+@pytest.mark.skipif(os.name != "posix", reason="the commands are for the shell of a member")
+@pytest.mark.parametrize("command", [command for _title, command in _COMMANDS])
+def test_command_that_saves_a_log_overwrites_no_file(tmp_path: Path, command: str) -> None:
+    for text in ("first", "second"):
+        subprocess.run(["bash", "-c", f"sudo() {{ echo {text}; }}; {command}"], cwd=tmp_path, check=False)
+    assert [path.read_text() for path in tmp_path.glob("cp1.*")] == ["first\n"]
 
 
 async def shown_dialog(window: MainWindow, until: Until) -> ConnectDialog:

@@ -4,9 +4,10 @@ from collections.abc import AsyncIterator, Callable
 
 import pytest
 from PySide6.QtCore import QSettings, Qt, QUrl
-from PySide6.QtGui import QGuiApplication
+from PySide6.QtGui import QDesktopServices, QGuiApplication
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.connectivity import peer_links
 from helios_desktop.core.cluster.rule import Step
 from helios_desktop.core.model.observation import Cause
@@ -87,6 +88,17 @@ async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(exp
     assert text.textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
     text.anchorClicked.emit(QUrl(cursor.block().next().begin().fragment().charFormat().anchorHref()))
     assert QGuiApplication.clipboard().text() == command
+
+
+async def test_link_of_a_step_opens_in_the_browser(
+    explain: Explain, live: Story, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    opened: list[QUrl] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
+    text = explain(live).text
+    text.show_body(steps([Step("Back up the data.", link=procedures.BACK_UP)]), "steps")
+    text.anchorClicked.emit(QUrl(text.document().find("instructions").charFormat().anchorHref()))
+    assert opened == [QUrl(procedures.BACK_UP)]
 
 
 async def test_healthy_cluster_has_nothing_to_do(explain: Explain, live: Story) -> None:

@@ -85,12 +85,12 @@ async def power_loss(lab: Lab) -> str:
 
 
 async def advice(lab: Lab) -> str:
-    """The commands with `etcdctl` work on the laptop as they are shown, also the one that names its own endpoint."""
+    """The commands with `etcdctl` work on the laptop as they are shown."""
     state = ClusterState()
     for observation in (await _connected(lab)).observations():
         state, _events = fold(state, observation)
-    # Commands avoid the member that an incident is about, so the first ones need the login to another node.
-    about = {"mixed_versions": "n1", "starved": (await lab.leader()).name}
+    # Commands avoid the member that an incident is about, so the first one needs the login to another node.
+    about = {"mixed_versions": "n1", "duplicate_id": "n2"}
     incidents = [
         Incident(subject="", cause=cause, nodes=(node,), since_ns=0, phrases=("", "")) for cause, node in about.items()
     ]

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG
@@ -44,7 +45,7 @@ RULE = Rule(
         Step(
             "Promote {node}.",
             "Until then it has no vote, and does not add to the failure tolerance.",
-            "{etcdctl} member promote {member_id}",
+            link=procedures.CHANGE_MEMBERS,
         ),
     ),
     review=(),

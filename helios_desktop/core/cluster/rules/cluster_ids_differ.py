@@ -6,7 +6,6 @@ _COMPARE = Step(
     "Compare the cluster IDs of all members.",
     "A member gets a new one if it starts with an empty data folder and --initial-cluster-state=new, or if it is "
     "restored from a backup.",
-    "{etcdctl} --endpoints=MEMBER endpoint status -w fields",
 )
 
 RULE = Rule(

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.rule import Rule, Step
@@ -43,7 +44,7 @@ RULE = Rule(
     begins="The commit index fell",
     ends="It was back at its previous value",
     advice=(
-        Step("Back up the data of all members", "before you change anything.", "{etcdctl} snapshot save backup.db"),
+        Step("Keep all earlier backups, and back up each member into a new file.", link=procedures.BACK_UP),
         Step("Find out which process is responding as {node},", "and save its log from {at} on."),
     ),
     review=None,

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from itertools import permutations
 from typing import Final
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.data_comparison import confirmed_difference
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
@@ -112,21 +113,18 @@ RULE = Rule(
     begins="The difference was found",
     ends="The difference was gone",
     advice=(
-        Step(
-            "Back up the data of all members",
-            "before you restart or change anything.",
-            "{etcdctl} --endpoints=MEMBER snapshot save MEMBER.db",
-        ),
+        Step("Before you change anything, back up each member into a new file.", link=procedures.BACK_UP),
         Step(
             "Compare the data of all members,",
-            "because an alarm does not always name the one that is damaged.",
-            "{etcdctl} endpoint hashkv --cluster --rev=REVISION",
+            "because an alarm does not always name the one that is damaged. "
+            "`helios-desktop check` does that with --compare-data.",
         ),
         Step(
             "Do not replace a member unless the comparison recommends it.",
             "It does so if a second comparison confirms that the member differs from the majority.",
+            link=procedures.REPAIR_DATA,
         ),
-        Step("Finally, disarm the alarm, if there is one.", command="{etcdctl} alarm disarm"),
+        Step("Finally, disarm the alarm, if there is one."),
     ),
     review=(
         Step("Compare the data of all members once more.", command="{etcdctl} endpoint hashkv --cluster"),

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.rule import Rule, Step
@@ -34,9 +35,9 @@ RULE = Rule(
     begins="Older data was reported",
     ends="",
     advice=(
-        Step("Back up the data of all members", "before you change anything.", "{etcdctl} snapshot save backup.db"),
+        Step("Keep all earlier backups, and back up each member into a new file.", link=procedures.BACK_UP),
         Step("If it is the whole cluster, stop writes and look for the old disks.", "New writes cannot be merged."),
-        Step("If it is one member, remove it from the cluster and add it again.", "It may have forgotten a vote."),
+        Step("If it is one member, replace it.", "It may have forgotten a vote.", link=procedures.REPLACE_MEMBER),
     ),
     review=None,
     is_permanent=True,

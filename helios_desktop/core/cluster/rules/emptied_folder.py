@@ -12,7 +12,7 @@ RULE = cannot_run(
         Step(
             "Check that the disk of {node} is mounted, and that --data-dir is right.",
             "If its data is still there, start it with that, and skip the other steps.",
-            ON_HOST + "findmnt -T {data_dir}",
+            ON_HOST + "findmnt --real",
         ),
         *REPLACE,
     ),

@@ -27,7 +27,7 @@ RULE = Rule(
         COUNT_KEYS._replace(
             what="Find out whether the keys, their values or the history are growing, and stop any client that "
             "writes too much.",
-            why="This command reads all keys, so send it to a follower. The next steps only free the history.",
+            why="Listing all keys can slow a member down. The next steps only free the history.",
         ),
         *FREE_SPACE,
         Step("If the data needs that much space, raise --quota-backend-bytes on all members."),

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.rule import Rule, Step
@@ -33,11 +34,9 @@ RULE = Rule(
     ends="",
     advice=(
         Step("Do not start the dropped members with their old data.", "They could form a second cluster."),
-        Step(
-            "Back up the data of all members, including the dropped ones.", command="{etcdctl} snapshot save backup.db"
-        ),
+        Step("Back up each member into a new file, including the dropped ones.", link=procedures.BACK_UP),
         Step("Remove the option that forced the cluster,", "or the next restart drops all members again."),
-        Step("Then add the other members again, one at a time."),
+        Step("Then add the other members again, one at a time.", link=procedures.CHANGE_MEMBERS),
     ),
     review=None,
 )

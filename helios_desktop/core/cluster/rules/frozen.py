@@ -49,11 +49,7 @@ RULE = Rule(
             "Its state is T if it is paused, and D if it is waiting for a disk.",
             ON_HOST + "ps -eo stat,pid,comm | grep '^[TD]'",
         ),
-        Step(
-            "If only the process hangs, restart it.",
-            "Its data is on disk.{same_process}",
-            ON_HOST + "{systemctl} restart {unit}",
-        ),
+        Step("If only the process hangs, restart it.", "Its data is on disk."),
     ),
     review=(
         Step(

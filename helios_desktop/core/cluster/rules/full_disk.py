@@ -3,7 +3,7 @@
 from helios_desktop.core.cluster.rule import ON_HOST, Step
 from helios_desktop.core.cluster.start_failures import cannot_run
 
-_SPACE = ON_HOST + "df -h --output {data_dir}"
+_SPACE = ON_HOST + "df -h --output"
 
 RULE = cannot_run(
     "full_disk",
@@ -16,9 +16,7 @@ RULE = cannot_run(
             "Enlarge it, or delete other files, such as logs and images.",
             "Delete nothing in the data folder: the member needs its WAL and snapshot files.",
         ),
-        Step("Start {nodes}.", "A static pod restarts automatically.", ON_HOST + "{systemctl} start {unit}"),
+        Step("Start {nodes}.", "A static pod restarts automatically."),
     ),
-    review=Step(
-        "Find out what filled the disk of {node}.", "It needs a file system of its own.", ON_HOST + "df -h --output"
-    ),
+    review=Step("Find out what filled the disk of {node}.", "It needs a file system of its own.", _SPACE),
 )

@@ -4,6 +4,7 @@ import re
 from collections.abc import Iterator
 from typing import Final
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.rule import Rule, Scope, Step
@@ -76,9 +77,9 @@ RULE = Rule(
     advice=(
         Step("Compare the versions of all members.", command="{etcdctl} endpoint status --cluster -w table"),
         Step(
-            "Back up the data.",
+            "Back up the data into a new file.",
             "Once all members have a new minor version, there is no easy way back.",
-            "{etcdctl} snapshot save backup.db",
+            link=procedures.BACK_UP,
         ),
         Step("Upgrade {nodes}, or roll the others back.", "Restart only one member at a time."),
     ),

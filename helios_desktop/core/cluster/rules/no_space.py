@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.measured import NEARLY_FULL, find_alarm, measured_members, quota_share
@@ -15,7 +16,7 @@ _FULL_OF: Final = {KEYS: "database full of keys", HISTORY: "database full of old
 _DISARM: Final = Step(
     "Finally, disarm the alarm.",
     "Writes are refused until then, even after space has been freed.",
-    "{etcdctl} alarm disarm",
+    link=procedures.FREE_SPACE,
 )
 
 

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.losses import changes, is_awaited
@@ -31,7 +32,7 @@ RULE = Rule(
     ends="The member joined",
     advice=(
         Step("Start the new member.", "Unless it is a learner, it already counts towards the quorum."),
-        Step("If it was added by mistake, remove it again.", command="{etcdctl} member remove {member_id}"),
+        Step("If it was added by mistake, remove it again.", link=procedures.CHANGE_MEMBERS),
     ),
     review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
 )

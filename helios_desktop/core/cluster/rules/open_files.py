@@ -82,7 +82,7 @@ RULE = Rule(
         Step(
             "If the clients need that many connections, raise the limit, and restart the members one at a time.",
             "With systemd, it is LimitNOFILE.",
-            ON_HOST + "{systemctl} show {unit} -p LimitNOFILESoft",
+            ON_HOST + "systemctl show {unit} -p LimitNOFILESoft",
         ),
     ),
     review=(

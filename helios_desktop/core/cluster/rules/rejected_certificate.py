@@ -3,10 +3,7 @@
 from helios_desktop.core.cluster.rule import ON_HOST, Step
 from helios_desktop.core.cluster.start_failures import cannot_run
 
-_SHOW = (
-    ON_HOST + "openssl s_client -connect {peer_address} </dev/null 2>/dev/null"
-    " | openssl x509 -noout -dates -issuer -ext subjectAltName"
-)
+_SHOW = ON_HOST + "openssl x509 -noout -dates -issuer -ext subjectAltName -in PEER_CERT_FILE"
 
 RULE = cannot_run(
     "rejected_certificate",
@@ -25,10 +22,9 @@ RULE = cannot_run(
             ON_HOST + "openssl verify -CAfile PEER_CA_FILE PEER_CERT_FILE",
         ),
         Step(
-            "Keep a copy of the old files, and renew the certificate that is wrong.",
-            "Leave the data folder as it is. With kubeadm, run `kubeadm certs renew etcd-peer`.",
+            "Keep a copy of the old files, and renew the certificate that is wrong.", "Leave the data folder as it is."
         ),
-        Step("Restart the member whose files you changed.", command=ON_HOST + "{systemctl} restart {unit}"),
+        Step("Restart the member whose files you changed."),
     ),
     review=Step("Check when the peer certificates of the other members expire.", command=_SHOW),
 )

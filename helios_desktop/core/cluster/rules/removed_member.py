@@ -17,7 +17,7 @@ RULE = cannot_run(
             _LIST,
         ),
         BACK_UP,
-        *ADD_AGAIN,
+        ADD_AGAIN,
     ),
     review=Step("Check that the member list is the intended one.", command=_LIST),
 )

@@ -5,6 +5,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import measured_members, per_second, start_ns
@@ -121,14 +122,11 @@ RULE = Rule(
             "It needs a fast disk that it does not share, if possible an SSD.",
             ON_HOST + "pidstat -d 1 5",
         ),
-        Step(
-            "If it has to share the disk, give its process a higher disk priority.",
-            command=ON_HOST + "ionice -c2 -n0 -p $(pgrep -x {process})",
-        ),
+        Step("If it has to share the disk, give its process a higher disk priority with ionice."),
         Step(
             "If {node} is leader, transfer leadership until its disk is fast again.",
             "Each write waits for the disk of the leader, and so do its heartbeats.",
-            "{etcdctl} --endpoints={endpoint} move-leader {other_id}",
+            link=procedures.MOVE_LEADER,
         ),
     ),
     review=(

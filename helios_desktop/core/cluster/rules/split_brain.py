@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from itertools import combinations
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding, Health
 from helios_desktop.core.cluster.rule import ON_HOST, Rule, Step
@@ -68,22 +69,18 @@ RULE = Rule(
     ends="Only one was left",
     advice=(
         Step("Stop all client writes.", "They may be lost."),
+        Step("Back up each member into a new file", "before you restart anything.", link=procedures.BACK_UP),
         Step(
-            "Back up the data of all members",
-            "before you restart anything.",
-            "{etcdctl} --endpoints=MEMBER snapshot save MEMBER.db",
-        ),
-        Step(
-            "Compare the member lists.",
+            "Compare the member lists of both leaders.",
             "A new cluster may have been forced, or two clusters share the names of their members.",
-            "{etcdctl} --endpoints={endpoint} member list -w table",
+            "{etcdctl} member list -w table",
         ),
     ),
     review=(
         Step(
-            "Back up the data of all members,",
+            "Back up each member into a new file,",
             "including those that were stopped. Writes may exist only there.",
-            "{etcdctl} --endpoints=MEMBER snapshot save MEMBER.db",
+            link=procedures.BACK_UP,
         ),
         Step(
             "Find out which writes each side accepted from {at} on,",

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.health import Finding
 from helios_desktop.core.cluster.measured import measured_members, start_ns
@@ -52,7 +53,7 @@ RULE = Rule(
         Step(
             "If {node} is leader, transfer leadership in the meantime.",
             "Each write waits for the leader.",
-            "{etcdctl} --endpoints={endpoint} move-leader {other_id}",
+            link=procedures.MOVE_LEADER,
         ),
     ),
     review=(

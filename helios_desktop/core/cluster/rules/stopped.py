@@ -82,7 +82,7 @@ def _has_no_status(observer: ObserverState) -> bool:
     return is_separate and (observer.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
 
 
-_START: Final = Step("Start {nodes}.", command=ON_HOST + "{systemctl} start {unit}")
+_START: Final = Step("Start {nodes}.")
 _READ_LOG: Final = Step("Look in the log of {host} for why it stopped, around {at}.")
 _FIND_EXIT: Final = Step(
     "Find out whether its process or its machine ended, around {at}.",

@@ -6,6 +6,8 @@ All of this is from the source code of each distribution. `docs/how-to/kubernete
 import shlex
 from typing import Final, NamedTuple
 
+from helios_desktop.core.model.report import Capabilities
+
 DEFAULT_PORT: Final = 2379
 
 
@@ -24,7 +26,6 @@ class Distribution(NamedTuple):
     metrics:   the ports with metrics apart from the client port, the preferred one first
     unit:      the systemd unit that runs etcd and has its log; "" if it runs in a container
     log_files: the pattern of the container's log, including the rotated files
-    process:   the name of the process that etcd is a part of
     """
 
     name: str
@@ -35,7 +36,6 @@ class Distribution(NamedTuple):
     metrics: tuple[MetricsPort, ...] = ()
     unit: str = ""
     log_files: str = ""
-    process: str = "etcd"
 
 
 def _files(folder: str, ca: str, client: str) -> tuple[str, str, str]:
@@ -64,7 +64,6 @@ DISTRIBUTIONS: Final = (
         *_files("/var/lib/rancher/k3s/server/tls/etcd", "server-ca.crt", "client"),
         metrics=_RANCHER,
         unit="k3s",
-        process="k3s-server",
     ),
     Distribution(
         "RKE2",
@@ -132,22 +131,22 @@ def layout_of(program: str) -> str:
     return layout if layout in _LAYOUTS else ""
 
 
-def programs_of_layout(layout: str) -> dict[str, str]:
-    """Return `Capabilities.programs` for a result of `layout_of`. Without one, no command names a unit or a log."""
-    return _programs(_LAYOUTS.get(layout, Distribution("", "", "", "")), needs_sudo=False)
+def programs_of_layout(capabilities: Capabilities, period: str) -> dict[str, str]:
+    """Return `Reader.programs` for a result of `layout_of`. Without one, no command names a unit or a log."""
+    return _programs(_LAYOUTS.get(capabilities.layout, Distribution("", "", "", "")), period, needs_sudo=False)
 
 
-def programs_of(ca_file: str = "", *, needs_sudo: bool = False) -> dict[str, str]:
-    """Return `Capabilities.programs` for the distribution that has this CA file, or else for etcd under systemd."""
-    return _programs(next((one for one in DISTRIBUTIONS if one.ca_file == ca_file), _PACKAGE), needs_sudo=needs_sudo)
+def programs_of(ca_file: str, period: str, *, needs_sudo: bool) -> dict[str, str]:
+    """Return `Reader.programs` for the distribution that has this CA file, or else for etcd under systemd."""
+    found = next((known for known in DISTRIBUTIONS if known.ca_file == ca_file), _PACKAGE)
+    return _programs(found, period, needs_sudo=needs_sudo)
 
 
-def _programs(found: Distribution, *, needs_sudo: bool) -> dict[str, str]:
-    programs = {"etcdctl": "etcdctl", "etcdutl": "etcdutl", "unit": found.unit or "UNIT", "process": found.process}
-    sudo = programs["sudo"] = "sudo " * needs_sudo
+def _programs(found: Distribution, period: str, *, needs_sudo: bool) -> dict[str, str]:
+    programs = {"sudo": "sudo " * needs_sudo}
     if found.unit:
-        journal = f"{sudo}journalctl -u {found.unit}"
-        programs |= {"systemctl": f"{sudo}systemctl", "log": journal + " {period}", "whole_log": journal}
+        journal = f"{programs['sudo']}journalctl -u {found.unit}"
+        programs |= {"unit": found.unit, "log": f"{journal} {period}", "whole_log": journal}
     elif files := found.log_files.removesuffix("*"):
         # Only root can list these folders, so its shell has to expand the pattern.
         readers = {"log": f"tail -n {_LAST_LINES}", "whole_log": "cat"}

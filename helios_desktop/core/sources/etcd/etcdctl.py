@@ -2,57 +2,42 @@
 
 import re
 import shlex
-from collections.abc import Collection
 from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import ToolAccess
+from helios_desktop.core.model.report import Capabilities
 from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
+from helios_desktop.core.sources.etcd.distributions import programs_of
 
 _OPTIONS: Final = ("endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "user")
-_DEFAULT_ENDPOINT: Final = f"http://127.0.0.1:{DEFAULT_PORT}"
-_MAX_LENGTH: Final = 500
-_SSH_SETTINGS: Final = ("User", "Port", "HostName", "HostKeyAlias", "ProxyJump")
-_SSH_VALUE: Final = re.compile(r"[\w:\[][\w.:@,/\[\]-]{0,500}", re.ASCII)
+_VALUE: Final = re.compile(r"[\w .:/@=+\[\]-]{1,500}")
+_OWN_ENVIRONMENT: Final = 'env -i PATH="$PATH"'
+"""The user's ETCDCTL_ variables can be those of another cluster, and etcdctl refuses an option that is set there."""
 
 
 def etcdctl_options(
-    address: Address | None, ca_file: str, cert_file: str, key_file: str, *, skips_verify: bool
+    address: Address, ca_file: str, cert_file: str, key_file: str, *, skips_verify: bool
 ) -> dict[str, str]:
-    """Return the options that differ from etcdctl's defaults. `key_file` is "" if the key is in `cert_file`."""
-    options = {"cacert": ca_file, "cert": cert_file, "key": key_file or cert_file}
-    options["insecure-skip-tls-verify"] = "true" * skips_verify
-    if address is not None:
-        url = f"{'unix' if address.is_socket else 'http'}{'s' * address.is_encrypted}://{address.host_and_port}"
-        options = (options if address.is_encrypted else {}) | {"endpoints": "" if url == _DEFAULT_ENDPOINT else url}
-    return {name: value for name, value in options.items() if value}
+    """Return the endpoint and the options for TLS. `key_file` is "" if the key is in `cert_file`."""
+    url = f"{'unix' if address.is_socket else 'http'}{'s' * address.is_encrypted}://{address.host_and_port}"
+    tls = {"cacert": ca_file, "cert": cert_file, "key": key_file or cert_file}
+    tls["insecure-skip-tls-verify"] = "true" * skips_verify
+    return {"endpoints": url} | {name: value for name, value in tls.items() if value and address.is_encrypted}
 
 
-def with_login(access: ToolAccess, user: str, variables: Collection[str]) -> ToolAccess:
-    """Return the access for a user, "" for none, whose password etcdctl will ask for.
-
-    variables: those of this machine's environment. etcdctl refuses an option that is also set there
-    """
-    options = {
-        name: value
-        for name, value in {**access.options, "user": user}.items()
-        if value and (access.runs_on_host or f"ETCDCTL_{name.upper().replace('-', '_')}" not in variables)
-    }
-    return replace(access, options=options)
+def with_user(access: ToolAccess, user: str) -> ToolAccess:
+    """Return the access for a user, "" for none, whose password etcdctl will ask for."""
+    return replace(access, options={**access.options, "user": user}) if user else access
 
 
-def ssh_arguments(access: ToolAccess) -> tuple[str, ...]:
-    """Return the arguments of ssh for the machine; none if there is none, or if a recording has planted others."""
-    settings = {name: access.ssh_settings[name] for name in _SSH_SETTINGS if name in access.ssh_settings}
-    if not all(map(_SSH_VALUE.fullmatch, (access.host, *settings.values()))):
-        return ()
-    return (*(f"-o{name}={value}" for name, value in settings.items()), access.host)
-
-
-def etcdctl_command(access: ToolAccess) -> str:
-    """Return the start of a command, quoted for a POSIX shell. A recording can contain any options."""
-    values = {name: access.options.get(name, "") for name in _OPTIONS}
-    options = [f"--{name}={one}" for name, one in values.items() if one.isprintable() and 0 < len(one) <= _MAX_LENGTH]
-    return shlex.join([*["sudo"] * access.needs_sudo, "etcdctl", *options])
+def advice_programs(capabilities: Capabilities, period: str) -> dict[str, str]:
+    """See `Reader.programs`. There is no `etcdctl` without an endpoint, or if an option has an unusual value."""
+    access = capabilities.tool or ToolAccess()
+    programs = programs_of(access.options.get("cacert", ""), period, needs_sudo=access.needs_sudo)
+    options = {name: access.options[name] for name in _OPTIONS if name in access.options}
+    if "endpoints" in options and all(map(_VALUE.fullmatch, options.values())):
+        command = shlex.join(["etcdctl", *(f"--{name}={value}" for name, value in options.items())])
+        programs["etcdctl"] = f"{'sudo' if access.needs_sudo else _OWN_ENVIRONMENT} {command}"  # sudo resets it too
+    return programs

@@ -13,7 +13,7 @@ from helios_desktop.core.model.report import MemberReport, ProvedCondition, safe
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.logs.redaction import scrubbed
-from helios_desktop.core.sources.etcd.logs.starts import SETTING_FIELDS, STARTING, find_failure, last_failure
+from helios_desktop.core.sources.etcd.logs.starts import STARTING, find_failure, last_failure
 
 LOG_END: Final = "end of the log"
 """The source of the observation."""
@@ -41,8 +41,7 @@ def log_end_of(files: Iterable[LogFile], now_ns: int, name: str) -> LogEnd:
         return LogEnd()
     kept = list(failure.lines)
     if process[0].msg == STARTING:
-        fields = {one: process[0].fields.get(one, "") for one in ("name", *SETTING_FIELDS)}
-        kept.append(replace(process[0], fields=fields))
+        kept.append(replace(process[0], fields={"name": process[0].fields.get("name", "")}))
     if name and _name_in(kept) not in {"", scrubbed(name)}:
         return LogEnd()  # another member runs on the same machine, or the address is that of a tunnel
     lines = tuple(replace(line, number=0) for line in sorted(kept, key=lambda one: (one.at_ns, one.msg != STARTING)))
@@ -82,6 +81,5 @@ def with_log_end(report: MemberReport, end: LogEnd, observation: Observation) ->
         since_ns=None if report.status is None else report.status.at_ns,
         is_probable=failure.is_probable or (report.status is None and end.age_s > _OLD_S),
         detail=failure.quote,
-        settings=failure.settings,
     )
     return replace(report, conditions=(condition,))

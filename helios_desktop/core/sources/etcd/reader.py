@@ -25,8 +25,7 @@ from helios_desktop.core.model.report import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd import metrics
-from helios_desktop.core.sources.etcd.distributions import programs_of
-from helios_desktop.core.sources.etcd.etcdctl import etcdctl_command, ssh_arguments
+from helios_desktop.core.sources.etcd.etcdctl import advice_programs
 from helios_desktop.core.sources.etcd.links import LinkBytes, count_links, next_round_trip, raft_bytes, with_interval
 from helios_desktop.core.sources.etcd.log_end import LOG_END, WITH_LOG, LogEnd, with_log_end
 from helios_desktop.core.sources.etcd.metrics import Scrape
@@ -60,7 +59,6 @@ CAPABILITIES: Final = Capabilities(
         "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected. "
         "Connect with ssh://, or start etcd with --listen-metrics-urls and specify that port with --metrics-port."
     ),
-    programs=programs_of(),
 )
 _KEPT_DATA_HASHES: Final = 16
 """A confirmed difference must outlast later comparisons that have no result."""
@@ -128,16 +126,8 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
         status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
         contact_timeout_ns=change.slowdown * CAPABILITIES.contact_timeout_ns,
         slowdown=change.slowdown,
+        tool=change.tool,
     )
-    if (tool := change.tool) is not None:
-        programs = programs_of(tool.options.get("cacert", ""), needs_sudo=tool.needs_sudo)
-        capabilities = replace(
-            capabilities,
-            programs=programs | {"etcdctl": etcdctl_command(tool)},
-            login=ssh_arguments(tool),
-            is_own_login=tool.is_own_host,
-            has_tool_there=tool.runs_on_host,
-        )
     return Reading(memory, report, capabilities)
 
 
@@ -356,4 +346,4 @@ def _read_data_hash(memory: EtcdMemory, report: MemberReport, observation: Obser
     return memory, replace(report, data_hashes=data_hashes)
 
 
-READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read)
+READER: Final = Reader(memory=EtcdMemory, capabilities=CAPABILITIES, read=read, programs=advice_programs)

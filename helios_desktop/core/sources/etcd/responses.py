@@ -17,6 +17,7 @@ from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_INT64, MAX_MEMBERS, MAX_TEXT, BoundedInt, Text
 from helios_desktop.core.model.report import Alarm, Role, safe_name
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.address import WILDCARD_HOSTS
 from helios_desktop.core.sources.etcd.metrics import Amount
 
 # The observations of the calls are named after their paths in etcd's JSON API, which has the same form.
@@ -73,7 +74,10 @@ class Member(Struct, frozen=True, gc=False):
         """Its host and port for the user: where it serves clients, otherwise its peers."""
         own = self.peer_hosts
         urls = (*sorted(self.client_urls, key=lambda url: _host_of(url) not in own), *self.peer_urls)
-        return next((split_url(url)[1] for url in urls), "")
+        address = next((split_url(url)[1] for url in urls), "")
+        if self.peer_urls and _host_of(urls[0]) in WILDCARD_HOSTS:  # as many containers advertise
+            return f"{split_url(self.peer_urls[0])[1].rpartition(':')[0]}:{address.rpartition(':')[2]}"
+        return address
 
 
 class MemberList(Struct, frozen=True, gc=False):

@@ -7,7 +7,6 @@ whether the machine is there. `SessionOptions.slowdown` multiplies both periods.
 import asyncio
 import contextlib
 import logging
-import os
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -32,7 +31,7 @@ from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.certificate_watch import CertificateWatch
 from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
 from helios_desktop.core.sources.etcd.data_hash import hash_data
-from helios_desktop.core.sources.etcd.etcdctl import with_login
+from helios_desktop.core.sources.etcd.etcdctl import with_user
 from helios_desktop.core.sources.etcd.front import list_of_seen, member_behind, read_from
 from helios_desktop.core.sources.etcd.log_end import LOG_END
 from helios_desktop.core.sources.etcd.log_watch import LogWatch
@@ -267,7 +266,7 @@ class EtcdSession:
                 return
             self._epoch += 1
             self._has_worked = True
-            self._tool = with_login(link.route.tool_access(), self._endpoint.credentials.username, os.environ)
+            self._tool = with_user(link.route.tool_access(), self._endpoint.credentials.username)
             self._announce(Phase.LIVE)
             self._observe(MEMBER_LIST, members)
             took_ms += self._ms_since(since_ns)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause, ToolAccess
-from helios_desktop.core.sources.address import Address, AddressError, split_location
+from helios_desktop.core.sources.address import WILDCARD_HOSTS, Address, AddressError, split_location
 from helios_desktop.core.sources.etcd.distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
 from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog
@@ -336,18 +336,18 @@ class SshRoute:
             return ()
 
     def tool_access(self) -> ToolAccess:
-        """See `Route`. It runs on the machine, unless the certificates are here. Then the user needs a tunnel."""
-        site, tls, address = self._site, self._endpoint.tls, self._located
-        options = etcdctl_options(None, tls.ca_file, tls.cert_file, tls.key_file, skips_verify=tls.skips_verify)
+        """See `Route`. It runs on the machine, so it has no options if the certificates are here."""
+        site, address = self._site, self._located
         if site is None or address is None:
-            return ToolAccess(options)
+            return ToolAccess()
+        options = {}
         if not self._has_own_files:
             found = site.distribution
             files = ("", "", "") if found is None else (found.ca_file, found.cert_file, found.key_file)
             address = replace(address, scheme="https") if self.is_encrypted else address
-            options = etcdctl_options(address, *files, skips_verify=tls.skips_verify)
+            options = etcdctl_options(address, *files, skips_verify=self._endpoint.tls.skips_verify)
         host, settings = site.machine.for_user
-        return ToolAccess(options, host, site.needs_sudo, settings, site.is_local, self._has_own_files)
+        return ToolAccess(options, host, site.needs_sudo, settings, site.is_local)
 
     async def close(self) -> None:
         """End the logins that no other route uses."""
@@ -364,5 +364,5 @@ def _locations(urls: Sequence[str]) -> list[Address]:
         with contextlib.suppress(AddressError):
             host, port, _path = split_location(host_and_port)
             if scheme in {"http", "https"}:
-                found.append(Address("http", "127.0.0.1" if host in {"0.0.0.0", "::"} else host, port or DEFAULT_PORT))  # noqa: S104 - nothing listens here
+                found.append(Address("http", "127.0.0.1" if host in WILDCARD_HOSTS else host, port or DEFAULT_PORT))
     return found

@@ -29,6 +29,7 @@ LOGIN_TIMEOUT_S: Final = 30.0
 _STABLE_S: Final = 120.0
 _KEEP_SECRETS_S: Final = 10.0
 """A check goes through the machines one after the other."""
+_HOST_KEY_QUESTION: Final = "Are you sure you want to continue connecting"
 _SUDO_ATTEMPTS: Final = 3
 _MAX_ADDRESSES: Final = 8
 _HAS_ADDRESS: Final = (
@@ -222,6 +223,9 @@ class SshMachine:
                 secrets = secrets_for(text, self._host_name, may_share=self._may_share)
                 needs_codes |= not (secrets or is_confirmation)
                 is_waiting = True
+                if is_confirmation:
+                    warning = f"{self.name} will get your sudo password if it asks, even one typed for another node."
+                    text = text.replace(_HOST_KEY_QUESTION, f"{warning}\n{_HOST_KEY_QUESTION}")
                 master.askpass.answer(await conversation.answer(text, secrets, asker, is_secret=not is_confirmation))
                 is_waiting = False
 

@@ -2,6 +2,7 @@
 
 import pytest
 
+from helios_desktop.core.cluster import procedures
 from helios_desktop.core.cluster.advice import cluster_steps, node_steps
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
@@ -33,37 +34,15 @@ def cluster() -> PolledCluster:
 def test_reason_replaces_the_guess_and_the_advice_has_a_backup_before_the_removal(cluster: PolledCluster) -> None:
     assert cluster.state.health.headline == "c cannot run because of a damaged WAL"
     assert [one.cause for one in cluster.state.open_incidents] == ["damaged_wal"]
-    assert "snapshot save" in commands(cluster).partition("member remove")[0]
-
-
-def commands(cluster: PolledCluster) -> str:
-    return "\n".join(step.command for step in cluster_steps(cluster.state, str))
-
-
-@pytest.mark.parametrize(
-    ("folder", "url", "expected"),
-    [
-        ("/var/lib/etcd/", "https://c:2380", ("mv -T /var/lib/etcd/member ", "--peer-urls=https://c:2380")),
-        ("c.etcd", "http://localhost:2380", ("mv -T DATA_DIR/member ", "--peer-urls=PEER_URLS")),
-        ("/a/../b; reboot", "https://$(reboot)", ("mv -T DATA_DIR/member ", "--peer-urls=PEER_URLS")),
-    ],
-)
-def test_advice_has_the_settings_that_can_be_trusted(
-    cluster: PolledCluster, folder: str, url: str, expected: tuple[str, ...]
-) -> None:
-    fields = {"name": "c", "data-dir": folder, "initial-advertise-peer-urls": [url]}
-    cluster.respond("c:1", LOG_END, end_of(said(0, "starting an etcd server", fields, "info"), DAMAGED[1]))
-    cluster.run(2)
-    assert [one for one in expected if one not in commands(cluster)] == []
+    links = [step.link for step in cluster_steps(cluster.state, str) if step.link]
+    assert links == [procedures.BACK_UP, procedures.REPLACE_MEMBER]
 
 
 def test_without_a_quorum_no_member_is_replaced(cluster: PolledCluster) -> None:
     cluster.responding.remove("b:1")
     cluster.fail("b:1")
     cluster.run(6)
-    advice = "\n".join(step.command for step in node_steps("c", cluster.state, str))
-    assert "snapshot restore" in advice
-    assert "member remove" not in advice
+    assert [step.link for step in node_steps("c", cluster.state, str) if step.link] == [procedures.RESTORE]
 
 
 def test_command_that_waits_for_its_first_status_gets_the_reason() -> None:
@@ -100,7 +79,7 @@ def test_reason_is_shown_although_no_member_has_ever_responded() -> None:
     cluster.respond("c:1", LOG_END, end_of(*DAMAGED, name=""))
     cluster.run(2)
     assert cluster.state.health.detail == "c:1: c cannot read its WAL. Its log says: “walpb: crc mismatch”."
-    assert "member add c " in commands(cluster)
+    assert cluster_steps(cluster.state, str)[-1].what.startswith("Replace c,")
 
 
 def test_member_that_has_waited_for_long_is_named_without_its_first_line() -> None:

@@ -108,7 +108,7 @@ async def test_refused_login_is_not_repeated() -> None:
 async def test_user_without_a_role_learns_how_to_get_one() -> None:
     async with watching(FakeMember(GRPCError(Status.PERMISSION_DENIED, "etcdserver: permission denied"))) as watched:
         await watched.until(lambda: watched.phases[-1:] == [(Phase.REJECTED, Cause.NOT_ADMIN)])
-    assert "etcdctl user grant-role" in explain(Cause.NOT_ADMIN, "", "member").next_step
+    assert "Grant it the role root" in explain(Cause.NOT_ADMIN, "", "member").next_step
 
 
 async def test_login_without_quorum_is_not_repeated_immediately() -> None:

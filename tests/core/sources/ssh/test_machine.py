@@ -66,6 +66,7 @@ async def test_passphrase_and_sudo_password_are_asked_once_for_all_nodes_and_rec
     secret = [question.text for question in user.questions if question.is_secret]
     assert ["passphrase" in text for text in secret] == [True, True, False, False]
     assert [(one.host, "fingerprint" in one.text) for one in user.questions if not one.is_secret] == [("cp2", True)]
+    assert all("cp2 will get your sudo password" in asked.text for asked in user.questions if not asked.is_secret)
     assert sum(len(node.log("incorrect password")) for node in nodes) == 1
 
 
@@ -162,7 +163,7 @@ async def test_ssh_failures_name_cause_and_next_step(laptop: Laptop, monkeypatch
     laptop.trust("changed", node.host_key)
     async with machines_of(None, "new", "changed", "off", "stranger@cp1", "cp1") as (new, changed, off, stranger, cp1):
         assert "fingerprint" in await message_of(new, Cause.SSH_HOST_KEY)
-        assert "ssh-keygen -R" in await message_of(changed, Cause.SSH_HOST_KEY)
+        assert "remove its old key" in await message_of(changed, Cause.SSH_HOST_KEY)
         assert "No route to host" in await message_of(off, Cause.SSH_UNREACHABLE)
         for _attempt in range(3):
             assert "Permission denied" in await message_of(stranger, Cause.SSH_DENIED)

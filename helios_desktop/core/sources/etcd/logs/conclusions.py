@@ -36,7 +36,6 @@ CAPABILITIES: Final = Capabilities(
     has_topics=False,
     reports_candidates=False,
     reports_latency=False,
-    programs=programs_of_layout(""),
 )
 _MAX_CONDITIONS: Final = 256
 _LAST_NS: Final = 9 * 10**18
@@ -112,7 +111,7 @@ def _read(
         conditions |= {} if said.begins is None else {said.number: said.begins}
         memory = replace(memory, numbers=tuple(conditions))
         report = replace(report, conditions=tuple(conditions.values()))
-    capabilities = replace(CAPABILITIES, programs=programs_of_layout(said.layout)) if said.layout else None
+    capabilities = replace(CAPABILITIES, layout=said.layout) if said.layout else None
     return Reading(memory, report, capabilities)
 
 
@@ -138,4 +137,4 @@ def _with_state(
     return memory, with_status(report, status, observation)
 
 
-READER: Final = Reader(LogMemory, CAPABILITIES, _read)
+READER: Final = Reader(LogMemory, CAPABILITIES, _read, programs_of_layout)

@@ -1,7 +1,5 @@
 """What the logs of a cluster prove, with hindsight. All times are by one clock, that of the first leader. Pure."""
 
-from collections.abc import Mapping
-
 from msgspec import Struct
 
 from helios_desktop.core.model.report import Role
@@ -50,7 +48,6 @@ class LoggedFault(Struct, frozen=True, gc=False):
     text:     a sentence with the evidence, in the present tense
     lines:    the few lines that show it, the best one first
     is_lost:  its members took no part in the cluster meanwhile
-    settings: see `ProvedCondition`
     """
 
     cause: str
@@ -64,7 +61,6 @@ class LoggedFault(Struct, frozen=True, gc=False):
     is_begin_seen: bool = True
     detail: str = ""
     value: float | None = None
-    settings: Mapping[str, str] = {}
 
 
 class LoggedOutage(Struct, frozen=True, gc=False):

@@ -161,7 +161,6 @@ def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Chan
             severity=_severity(fault, outage),
             detail=fault.detail,
             value=fault.value,
-            settings=fault.settings,
             is_lost=fault.is_lost,
             outage=outage,
         )

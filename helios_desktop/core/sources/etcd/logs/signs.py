@@ -183,7 +183,6 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
             is_probable,
             True,
             failure.quote,
-            settings=failure.settings,
         )
 
     for process in split_by_process(member.lines):

@@ -1,7 +1,7 @@
 """Why the processes of a member have failed, according to its own log. Pure."""
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.timestamps import NS
@@ -21,9 +21,6 @@ _PEER_FIELDS: Final = ("remote-peer-id", "remote-member-id")
 _YOUNG_NS: Final = 3 * NS
 """A process that has logged for less time may be about to fail like the one before it."""
 _MAX_QUOTE: Final = 160
-SETTING_FIELDS: Final = ("data-dir", "initial-advertise-peer-urls")
-_FOLDER: Final = re.compile(r"(?:/\w[\w.@-]*)+/?", re.ASCII)
-_PEER_URLS: Final = re.compile(r"https?://([\w.:\[\]-]+)(?:,https?://[\w.:\[\]-]+)*", re.ASCII)
 
 _FATAL_REASONS: Final = tuple(
     (cause, re.compile(pattern), meaning)
@@ -84,7 +81,6 @@ class StartFailure(NamedTuple):
     cause:   the name of a rule; meaning: what that says about the member, without a subject
     quote:   the words of the log that show it
     lines:   those that show it, the best one first
-    settings: those that its start has logged, and that the advice needs
     """
 
     cause: str
@@ -92,7 +88,6 @@ class StartFailure(NamedTuple):
     quote: str
     lines: tuple[LogLine, ...]
     is_probable: bool = False
-    settings: Mapping[str, str] = {}
 
     def text(self, member: str) -> str:
         """Return the sentence for a finding."""
@@ -118,20 +113,6 @@ def find_ready(process: Sequence[LogLine]) -> LogLine | None:
 
 def find_failure(process: Sequence[LogLine]) -> StartFailure | None:
     """Return why a process has failed; None if its lines do not show that."""
-    failure = _find_reason(process)
-    return failure and failure._replace(settings=_settings(process[0]) if process[0].msg == STARTING else {})
-
-
-def _settings(start: LogLine) -> dict[str, str]:
-    """A relative path means something else in the user's shell, and the default URL is not the one in use."""
-    folder, urls = (str(start.fields.get(name, "")) for name in SETTING_FIELDS)
-    settings = {"data_dir": folder.rstrip("/")} if _FOLDER.fullmatch(folder) else {}
-    if (found := _PEER_URLS.fullmatch(urls)) and urls != "http://localhost:2380":
-        settings |= {"peer_urls": urls, "peer_address": found[1]}
-    return settings
-
-
-def _find_reason(process: Sequence[LogLine]) -> StartFailure | None:
     has_joined = find_ready(process) is not None
     fatal = [line for line in process if line.level in _FATAL_LEVELS or line.msg in _LAST_WORDS]
     is_starting = not has_joined and (process[0].msg == STARTING or any(line.msg in _START_ERRORS for line in fatal))

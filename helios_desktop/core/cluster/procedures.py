@@ -1,0 +1,14 @@
+"""etcd's instructions for changing a cluster. Advice links to them, because its own commands only read."""
+
+from typing import Final
+
+_GUIDE: Final = "https://etcd.io/docs/v3.5/op-guide"
+
+BACK_UP: Final = f"{_GUIDE}/recovery/#snapshotting-the-keyspace"
+RESTORE: Final = f"{_GUIDE}/recovery/#restoring-a-cluster"
+COMPACT: Final = f"{_GUIDE}/maintenance/"
+FREE_SPACE: Final = f"{_GUIDE}/maintenance/#space-quota"
+REPAIR_DATA: Final = f"{_GUIDE}/data_corruption/"
+CHANGE_MEMBERS: Final = f"{_GUIDE}/runtime-configuration/"
+REPLACE_MEMBER: Final = f"{CHANGE_MEMBERS}#replace-a-failed-machine"
+MOVE_LEADER: Final = "https://github.com/etcd-io/etcd/tree/release-3.5/etcdctl#move-leader-hexadecimal-transferee-id"

@@ -1,0 +1,45 @@
+"""The commands of the advice, pasted into a shell that is set up for another cluster."""
+
+import asyncio
+import os
+import subprocess
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.model.timestamps import NS
+from tests.core.cluster.test_advice import steps_for
+from tests.e2e.etcd.cluster import ETCD, Cluster, until
+from tests.e2e.etcd.test_problems import monitored, reporting
+
+
+async def test_each_etcdctl_command_reads_the_cluster_that_is_shown_and_changes_nothing(
+    create_cluster: Callable[..., Cluster], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shown, other = create_cluster(size=1), create_cluster(size=1)
+    for cluster in (shown, other):
+        await cluster.start()
+        await cluster.write()
+    monkeypatch.setenv("ETCDCTL_ENDPOINTS", other.members["n1"].url)
+    async with monitored(shown) as (monitor, _incidents):
+        await until(lambda: bool(reporting(monitor) and monitor.state.members))
+        steps = [
+            step
+            for cause in RULES
+            for over_ns in (None, NS)
+            for step in steps_for(cause, ["n1"], monitor.state, over_ns)
+        ]
+    (folder := tmp_path / "shell").mkdir()
+    variables = os.environ | {"PATH": f"{Path(ETCD).parent}:{os.defpath}", "ETCDCTL_DISCOVERY_SRV": "other.invalid"}
+    before = await shown.call("maintenance/status")
+    output = ""
+    for command in {step.command for step in steps if "etcdctl" in step.command}:
+        shell = ["bash", "-o", "pipefail", "-c", command]
+        output += await asyncio.to_thread(subprocess.check_output, shell, cwd=folder, env=variables, text=True)
+    assert shown.members["n1"].url in output
+    assert other.members["n1"].url not in output
+    # Each change of keys, members or alarms is an entry in the Raft log.
+    assert (await shown.call("maintenance/status"))["raftIndex"] == before["raftIndex"]
+    assert list(folder.iterdir()) == []
