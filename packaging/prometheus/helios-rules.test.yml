@@ -9,7 +9,7 @@ tests:
         values: 1x5 stale
       - series: 'helios_cluster_open_incidents{instance="b", cluster="orders", cause="stopped", severity="warning"}'
         values: 1x5 stale
-      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", cause="rolling_restart", severity="notice"}'
+      - series: 'helios_cluster_open_incidents{instance="a", cluster="orders", cause="membership_change", severity="notice"}'
         values: 1x9
     alert_rule_test:
       - {eval_time: 5s, alertname: HeliosIncident}

@@ -213,7 +213,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def key(self) -> tuple[str, int]:
-        """Identifies it in all its events. One that was resolved can continue, for example in a rolling restart."""
+        """Identifies it in all its events. One that was resolved can continue, for example in a crash loop."""
         return self.subject, self.since_ns
 
     @property

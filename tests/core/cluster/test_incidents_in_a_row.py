@@ -30,32 +30,32 @@ def test_freeze_after_a_restart_is_an_incident_of_its_own(
     for observation in msgspec.json.decode(data, type=list[Observation]):
         state, events = fold(state, observation)
         resolved += [one.body for one in events if isinstance(one.body, Incident) and one.body.until_ns is not None]
-        assert not {"rolling_restart", "disk_hangs"} & {finding.cause for finding in state.health.findings}
+        assert "disk_hangs" not in {finding.cause for finding in state.health.findings}
     assert [(one.cause, one.nodes) for one in resolved] == [("stopped", killed), ("frozen", frozen)]
     assert all(one.severity >= Severity.WARNING for one in resolved)
 
 
-@pytest.mark.parametrize(("down_s", "cause"), [(10, "rolling_restart"), (70, "stopped")])
-def test_restart_continues_a_series_only_if_the_last_one_was_quick(down_s: int, cause: str) -> None:
+def test_restarts_in_turn_are_each_a_warning() -> None:
     cluster = PolledCluster(calm_s=20)
-    for node, seconds, started_s in (("b", down_s, 20 + down_s), ("c", 10, 60 + down_s)):
+    for node, started_s in (("b", 30), ("c", 70)):
         cluster.change(node, responds=False)
-        cluster.run(seconds)
+        cluster.run(10)
         cluster.change(node, responds=True, started_s=started_s)
         cluster.run(30)
     cluster.run(150)
-    assert cluster.incidents[0].cause == cause
+    found = [(incident.cause, incident.nodes, incident.severity) for incident in cluster.incidents]
+    assert found == [("stopped", ("b",), Severity.WARNING), ("stopped", ("c",), Severity.WARNING)]
 
 
 @pytest.mark.parametrize(
     ("cause", "headline"),
     [
-        (Cause.REFUSED, "Probably a rolling restart of b and c"),
+        (Cause.REFUSED, "c is probably stopped"),
         (Cause.TIMEOUT, "c is unreachable"),
         (Cause.SSH_UNREACHABLE, "c is unreachable"),
     ],
 )
-def test_member_that_loses_power_after_a_restart_is_no_rolling_restart(cause: Cause, headline: str) -> None:
+def test_member_that_is_lost_after_the_restart_of_another_is_named(cause: Cause, headline: str) -> None:
     cluster = PolledCluster(calm_s=20)
     cluster.change("b", responds=False)
     cluster.run(10)

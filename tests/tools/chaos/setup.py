@@ -25,8 +25,6 @@ OBSERVED_S: Final = 30.0
 PATIENCE_S: Final = 150.0
 """How long to wait for anything. A flapping alert is resolved after 60 s, and a retry can take another 45 s."""
 _QUIET_S: Final = 6.0
-_PLANNED_S: Final = 60
-"""For this long, a member that ends soon after the restart of another counts as a rolling restart."""
 _ETCD_OPTIONS: Final = ("--heartbeat-interval=200", "--election-timeout=2000", "--unsafe-no-fsync")
 """Many clusters share few cores and one disk."""
 
@@ -144,7 +142,6 @@ class ChaosSetup:
             for number in range(1, gateways + 1)
         ]
         self._touched_s = 0.0
-        self._restarted: set[str] = set()
         self._timeline: list[tuple[float, str]] = []
 
     async def run(self) -> list[RoundResult]:
@@ -216,8 +213,6 @@ class ChaosSetup:
 
     async def _wait_until_noticed(self, faults: Sequence[ClusterFault]) -> None:
         broken_s = time.monotonic()
-        if any(one.cluster in self._restarted and one.kind.startswith("kill") for one in faults):
-            broken_s += _PLANNED_S
 
         async def is_noticed() -> bool:
             # A broken webhook does not see all attempts. The alerts must still arrive, long after the repair.
@@ -233,8 +228,6 @@ class ChaosSetup:
         await asyncio.sleep(plan.repair_s)
         fault.repaired_s = time.monotonic()
         self._note(f"{fault.cluster}: repair")
-        if plan.kind.startswith("kill"):
-            self._restarted.add(fault.cluster)
         await asyncio.wait_for(self._clusters[fault.cluster].repair(), PATIENCE_S)
 
     async def _settle(self, faults: Sequence[ClusterFault] = ()) -> list[str]:

@@ -17,7 +17,7 @@ class Expected:
     alternatives: causes that are less exact, but honest. They count as right
     side_effects: causes that are true at some time of the run. They are not wrong, but do not explain the fault
     level:        `degraded` or `critical`: at least that is reached. `healthy`: it is never worse. None: no demand
-    is_planned:   it is maintenance: never critical, and one incident
+    is_planned:   it is maintenance: never critical
     incidents:    the number of separate events, and so the most incidents
     within_s:     the target for naming member and cause; None if there is none
     """

@@ -40,7 +40,7 @@ async def calm(lab: Lab) -> None:
     await sleep(60)
 
 
-ROLLING: Final = Expected(("rolling_restart",), side_effects=GONE, level=None, is_planned=True, within_s=None)
+ROLLING: Final = Expected(("stopped",), side_effects=GONE, level=None, is_planned=True, incidents=3, within_s=None)
 
 
 async def _roll(lab: Lab, pause_s: float) -> None:

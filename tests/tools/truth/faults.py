@@ -274,7 +274,7 @@ CAUSES: Final[dict[str, frozenset[str]]] = {
     "add": frozenset({"membership_change"}),
     "snapshot": frozenset({"writes_stopped"}),  # behind a Go gateway
     "crash_loop": frozenset({"crash_loop", "stopped"}),
-    "rolling_restart": frozenset({"rolling_restart", "stopped"}),
+    "rolling_restart": frozenset({"stopped"}),
     "restart": frozenset({"stopped"}),
     "remove": frozenset({"membership_change", "stopped"}),  # a node that was removed stops
     # It is stopped, too, and gets its term and its log back from the leader.

@@ -17,7 +17,6 @@ SCENARIOS: Final = {
     "follower is killed and comes back": (Scenario("kill", FOLLOWER, 5, 20.0), "stopped"),
     "leader of an idle cluster restarts": (Scenario("restart", LEADER, write_s=RUN_S), "stopped"),
     "follower is in a crash loop": (Scenario("crash_loop", FOLLOWER), "crash_loop"),
-    "members restart one after the other": (Scenario("rolling_restart", LEADER), "rolling_restart"),
     "new member is started late": (Scenario("never_started", LEADER, 3, 25.0), "membership_change"),
     "node stops behind its gateway": (Scenario("node_down", FOLLOWER, 3, 25.0), "stopped"),
     "gateway stops without its node": (Scenario("gateway_down", LEADER, 3, 25.0), ""),
@@ -54,6 +53,14 @@ def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str
     (result,) = (one for one in results if one.connections == ALL_GATEWAYS)
     assert [incident.cause for incident in result.found] == ([cause] if cause else [])
     assert result.incidents.is_right
+
+
+@pytest.mark.parametrize("variant", VARIANTS)
+def test_rolling_restart_is_one_incident_per_member(variant: str) -> None:
+    results = Run(Scenario("rolling_restart", LEADER), variant).run()
+    assert_nothing_false(results)
+    (result,) = (result for result in results if result.connections == ALL_GATEWAYS)
+    assert [incident.cause for incident in result.found] == ["stopped"] * 3
 
 
 @pytest.mark.parametrize("variant", VARIANTS)

@@ -27,7 +27,12 @@ from helios_desktop.core.sources.etcd.logs.signs import MemberLines, find_signs
 from helios_desktop.core.sources.etcd.logs.stops import ProcessEnd, Stops
 from helios_desktop.core.sources.etcd.logs.successions import Succession, find_successions
 from helios_desktop.core.sources.etcd.logs.timelines import Run, Timeline
-from helios_desktop.core.sources.etcd.logs.upkeep import data_faults, election_faults, membership_faults, restart_faults
+from helios_desktop.core.sources.etcd.logs.upkeep import (
+    crash_loop_faults,
+    data_faults,
+    election_faults,
+    membership_faults,
+)
 
 _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
 
@@ -127,7 +132,7 @@ def _faults(
     faults = [stop.fault(past) for stop in stops.all if stop.ending is not ProcessEnd.REMOVED]
     faults += contact_faults(past, successions, outages, faults)
     faults += election_faults(past, successions, faults)
-    return [*faults, *restart_faults(past, stops), *membership_faults(past), *data_faults(past)]
+    return [*faults, *crash_loop_faults(past, stops), *membership_faults(past), *data_faults(past)]
 
 
 def _member_lines(cluster: ClusterLogs) -> list[MemberLines]:

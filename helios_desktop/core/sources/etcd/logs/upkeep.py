@@ -1,6 +1,5 @@
-"""Faults that are a series of events, or planned work: elections, restarts and changes of the members. Pure."""
+"""Faults that are a series of events, or planned work: elections, crash loops and changes of the members. Pure."""
 
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from msgspec.structs import replace
@@ -72,8 +71,8 @@ def _has_lost_quorum(reign: Reign) -> bool:
     return is_elected_again or (own is not None and own.left is not None and own.left.says is Says.STEPPED_DOWN)
 
 
-def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
-    """Yield the crash loops and the rolling restarts."""
+def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
+    """Yield the crash loops."""
     for member, own in stops.by_member.items():
         crashes = (stop for stop in own if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop)))
         for series in _loops(past, crashes):
@@ -90,12 +89,6 @@ def restart_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
                     detail=f"{count} restarts",
                     value=count,
                 )
-    for row in in_series(stops.all, _is_rolling):
-        counts = Counter(past.name(stop.member) for stop in row)
-        if len(counts) > 1 and max(counts.values()) < CRASH_LOOP_RESTARTS:
-            text = "The members were shut down and started again one at a time, which looks like maintenance."
-            lines = tuple(stop.evidence[0].line for stop in row[:5])
-            yield LoggedFault("rolling_restart", tuple(sorted(counts)), row[0].since_ns, row[-1].until_ns, text, lines)
 
 
 def _loops(past: ClusterPast, crashes: Iterable[Downtime]) -> Iterator[Sequence[LoggedFault]]:
@@ -110,11 +103,6 @@ def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> boo
     others = (past.config(stop.member, stop.since_ns).voters & past.timelines.keys()) - {stop.member}
     is_shared = all(stops.during(other, stop.ended[0], stop.until_ns + NS) for other in others)
     return bool(others) and is_shared and stop.ending is not ProcessEnd.CRASHED
-
-
-def _is_rolling(one: Downtime, following: Downtime) -> bool:
-    are_planned = all(stop.is_orderly and stop.until_ns - stop.since_ns <= PLANNED_NS for stop in (one, following))
-    return are_planned and -NS <= following.since_ns - one.until_ns <= RESTART_PAUSE_NS
 
 
 def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:

@@ -50,7 +50,7 @@ TRUTHS: Final = {
     "leader-cut-from-one": Truth(("broken_link n2",)),
     "followers-cut": Truth(("broken_link n1 n3", "stopped n2"), (("09:09:56.39", None),)),
     "crash-loop": Truth(("crash_loop n2", *["stopped n2"] * 7)),
-    "rolling-upgrade": Truth(("rolling_restart n1 n2 n3", "stopped n1", "stopped n2", "stopped n3")),
+    "rolling-upgrade": Truth(("stopped n1", "stopped n2", "stopped n3")),
     "replace-member": Truth(("membership_change",)),
     "snapshot-restore": Truth(
         tuple(f"{cause} n{number}" for cause in ("stopped", "data_lost") for number in (1, 2, 3)),
