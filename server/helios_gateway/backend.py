@@ -22,8 +22,8 @@ from helios_desktop.core.model.messages import (
 from helios_gateway.readiness import ClusterReadiness
 
 JsonObject = dict[str, Any]
-NO_STATUS: Final = ServerError("Failed to retrieve cluster status")
-"""The error that the documented API sends instead of the status of a stopped node."""
+NO_STATUS: Final = ServerError("Failed to retrieve cluster status", node_stopped=True)
+"""Sent instead of the status of a stopped node. The text is that of the guide's example."""
 LEADER: Final = "\tleader"
 """The `node` in notices for clients that follow the main node. No member has this name: theirs are printable."""
 

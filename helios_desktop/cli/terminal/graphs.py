@@ -16,7 +16,7 @@ from helios_desktop.cli.terminal.members import FRESH_NS, name_width
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.role_history import leadership_intervals
 from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import Array, Series
+from helios_desktop.core.cluster.series import RANGE_STATS, Array, Series, SeriesKey, range_rpcs
 from helios_desktop.core.model.formatting import (
     amount_text,
     bytes_text,
@@ -52,13 +52,20 @@ _TEXTS: Final[Mapping[str, Callable[[float | None], str]]] = {
 
 
 class MemberGraph(NamedTuple):
-    """A graph with a series per member. A value above `high` is drawn like a warning."""
+    """A graph with a series per member, or per statistic if `is_range`. A value above `high` is a warning."""
 
     title: str
     unit: str
     series: Mapping[str, Series]
     high: float = math.inf
     is_estimate: bool = False
+    is_range: bool = False
+
+    def names(self, moment: Moment) -> list[str]:
+        """Return the names of its rows."""
+        return (
+            list(self.series) if self.is_range else [member.id for member in moment.members if member.id in self.series]
+        )
 
     def text(self, value: float | None) -> str:
         """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
@@ -93,9 +100,8 @@ class Trace(NamedTuple):
 def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
     """Return the graphs that have data in the range, the latency of the disks or the network first."""
     found: dict[str, dict[str, Series]] = {}
-    for key, series in moment.series.items():
-        if series.last_s < moment.now_ns / NS - range_s:
-            continue
+    recent = {key: series for key, series in moment.series.items() if series.last_s >= moment.now_ns / NS - range_s}
+    for key, series in recent.items():
         if key.kind == "measured" and (observer := moment.state.observers.get(key.observer)) and observer.node:
             lines = found.setdefault(key.name, {})
             # A member can have had several addresses.
@@ -107,7 +113,16 @@ def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
     kinds = {"wal_fsync": ("WAL fsync p99", "ms"), "peer": ("Latency p99 from the leader", "ms")}
     kinds |= {"lag": ("Entries behind", ""), "round_trip": ("Round trip from the leader", "ms")}
     kinds |= {key: (graph.title, graph.unit) for key, graph in GRAPHS.items() if key not in kinds}
-    return [
+    ranges = [
+        MemberGraph(
+            f"Latency of {rpc}",
+            "ms",
+            {stat: recent[key] for stat in RANGE_STATS if (key := SeriesKey("rpc_range", rpc, stat)) in recent},
+            is_range=True,
+        )
+        for rpc in range_rpcs(recent)
+    ]
+    return ranges + [
         MemberGraph(title, unit, found[key], *((GRAPHS[key].high, GRAPHS[key].is_estimate) if key in GRAPHS else ()))
         for key, (title, unit) in kinds.items()
         if key in found
@@ -145,13 +160,13 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
     label_width = max(name_width(moment, width) + 2, len("Commits")) + 1
     plot_width = width - label_width - 2 * _VALUE_WIDTH
     axis = TimeAxis(moment.now_ns / NS, range_s / (2 * plot_width), 2 * plot_width)
-    members = [one for one in moment.members if one.id in graph.series]
-    shown = members[: height - FIXED_ROWS - 1]
+    names = graph.names(moment)
+    shown = names[: height - FIXED_ROWS - 1]
     rows_each = (height - FIXED_ROWS) // (len(shown) + 1)
     colours = member_colours([*moment.state.nodes, *moment.state.role_spans])
-    traces = [trace(graph.series[one.id], axis) for one in shown]
+    traces = [trace(graph.series[name], axis) for name in shown]
     scale, is_log = _scale(traces, graph.unit)
-    notes = ["log scale"] * is_log + [f"{len(shown)} of {len(members)} members"] * (len(shown) < len(members))
+    notes = ["log scale"] * is_log + [f"{len(shown)} of {len(names)} shown"] * (len(shown) < len(names))
 
     def plot(label: Part, one: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool) -> list[Content]:
         now = one.now if is_live else None
@@ -172,10 +187,11 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
         line(left(("Leader", QUIET), label_width), _leader_lane(moment, axis), _leader_now(moment)),
         line((graph.title, QUIET), (f"  {', '.join(notes)}", FAINT)),
     ]
-    for member, one in zip(shown, traces, strict=True):
-        colour = colours[member.id].dark
-        label = f"  {moment.name_of(member.id, label_width - 3)}", colour
-        rows += plot(label, one, scale(one.values), colour, graph, is_live=moment.is_live and not member.is_lost)
+    lost = {member.id for member in moment.members if member.is_lost}
+    for name, traced in zip(shown, traces, strict=True):
+        colour = colours[name].dark if name in colours else QUIET
+        label = f"  {moment.name_of(name, label_width - 3)}", colour
+        rows += plot(label, traced, scale(traced.values), colour, graph, is_live=moment.is_live and name not in lost)
     if rates is None and moment.first_ns is not None:
         return rows
     commits = trace(rates, axis, is_mean=True)

@@ -20,7 +20,6 @@ from helios_desktop.core.model.messages import PUSHED, Unknown
 from helios_desktop.core.model.observation import (
     RECEIVING,
     STATUS_PERIOD_NS,
-    STATUS_PERIOD_S,
     Cause,
     Kind,
     Observation,
@@ -37,9 +36,8 @@ STATUS_OVERDUE_NS: Final = STATUS_PERIOD_NS + NS
 """If the WebSocket has not delivered a status for this long, one is requested over REST."""
 OTHER_TYPES: Final = "other"
 _RATE_WINDOW_NS: Final = 10 * NS
-_PERIODS_S: Final[dict[Topic, float]] = {Topic.STATUS: STATUS_PERIOD_S, Topic.LATENCY: 1.0, Topic.UPTIME: 10.0}
-_DEFAULT_PERIOD_S: Final = 5.0
-"""For topics without a period: an unsubscribe counts as confirmed after twice as long without a message."""
+_UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
+"""An unsubscribe counts as confirmed after this time without a message."""
 
 
 def apply_reading(before: ObserverState, reading: Reading[Any], observation: Observation) -> ObserverState:
@@ -164,8 +162,7 @@ def apply_tick(observer: ObserverState, now_ns: int) -> ObserverState:
             for topic, known in observer.topics.items()
             if not known.requested
             and not known.is_confirmed
-            and now_ns - max(known.requested_ns or 0, known.last_seen_ns or 0)
-            >= 2 * _PERIODS_S.get(topic, _DEFAULT_PERIOD_S) * NS
+            and now_ns - max(known.requested_ns or 0, known.last_seen_ns or 0) >= _UNSUBSCRIBED_NS
         }
         if confirmed:
             observer = replace(observer, topics={**observer.topics, **confirmed})

@@ -35,15 +35,18 @@ def is_counter(metric: Metric) -> bool:
     return metric.type in ("counter", "histogram", "summary")
 
 
+def is_reporting(observer: ObserverState) -> bool:
+    """Return whether a server would report a change, so that the last values that it pushed are the present ones."""
+    is_silent = observer.is_stale and observer.topics[Topic.STATUS].requested
+    return observer.opened_ns is not None and observer.report.stopped is None and not is_silent
+
+
 def has_present_metrics(observer: ObserverState, now_ns: int) -> bool:
     """Return whether the last metrics of an observer still say something about the present."""
     metrics = observer.report.metrics
-    if metrics is None or observer.opened_ns is None or observer.report.stopped:
+    if metrics is None or not is_reporting(observer) or not observer.topics[Topic.CUSTOM_METRICS].requested:
         return False
-    is_silent = observer.is_stale and observer.topics[Topic.STATUS].requested
-    # The demo gateway sends a metric only when it changes, so an old value is still the present one.
-    is_valid = observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS
-    return is_valid and not is_silent and observer.topics[Topic.CUSTOM_METRICS].requested
+    return observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS
 
 
 def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:

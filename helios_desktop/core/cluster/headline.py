@@ -1,11 +1,11 @@
 """Sums up the findings: the level of the cluster, its headline, and what that means for writes."""
 
 from collections.abc import Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.evidence import Evidence
 from helios_desktop.core.cluster.facts import Facts
-from helios_desktop.core.cluster.health import ClusterHealth, Finding, Health, Reachability, Writes
+from helios_desktop.core.cluster.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
 from helios_desktop.core.cluster.rule import Scope
 from helios_desktop.core.cluster.rules import RULES
 from helios_desktop.core.cluster.rules.open_files import limit_text
@@ -14,6 +14,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.failures import explain
@@ -24,13 +25,22 @@ _FIRST_STATUS_NS: Final = 4 * NS
 """By then, a request has timed out."""
 _MAX_CAUSES: Final = 2
 _PARTIAL_LIST: Final = (
-    "The proxy hides the member list, so members that are down may be missing: connect to a member instead."
+    "The server hides the member list, so members that are down may be missing. If it is a proxy, connect to a member."
 )
 _METRICS_DUE_NS: Final = 8 * NS
 """A session has tried the usual ports by then."""
 
 
-def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> tuple[Health, str, str]:
+class Summary(NamedTuple):
+    """The fields of `ClusterHealth` with these names."""
+
+    level: Health
+    headline: str
+    detail: str
+    is_partial: bool = False
+
+
+def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> Summary:
     """Return the level, the headline and the detail. `findings` are sorted, most important first."""
     problems = [one for one in findings if one.level is not Health.HEALTHY]
     if not problems:
@@ -41,9 +51,11 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
     if first.level is Health.CRITICAL:
         is_said = RULES[first.cause].scope is Scope.EFFECT or "writes" in first.headline.lower()
         is_said = is_said or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
-        return first.level, first.headline, " ".join([*causes, first.text, *[facts.writes.text] * (not is_said)])
+        return Summary(
+            first.level, first.headline, " ".join([*causes, first.text, *[facts.writes.text] * (not is_said)])
+        )
     writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
-    return first.level, first.headline, " ".join([*causes, writes])
+    return Summary(first.level, first.headline, " ".join([*causes, writes]))
 
 
 def sum_up_connections(state: ClusterState) -> ClusterHealth:
@@ -77,6 +89,8 @@ def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
     """Return when the incident began that the headline names, so that it has one duration; or else the level."""
+    if health.is_partial:
+        return None  # the member may have had its role for much longer than the monitor has watched
     incident = headline_incident(state, health)
     named = (one.cause for one in health.findings if one.headline == health.headline)
     return incident.since_ns if incident is not None and incident.cause in named else health.since_ns
@@ -136,17 +150,17 @@ def _may_go_on(incident: Incident, facts: Facts) -> bool:
     return not all(rule.can_see(facts, node) for node in incident.nodes if node in facts.members)
 
 
-def _without_logged_problem(facts: Facts) -> tuple[Health, str, str]:
+def _without_logged_problem(facts: Facts) -> Summary:
     """Logs never prove that the cluster is healthy, because they do not show writes that work."""
     evidence, leader = facts.evidence, facts.leadership.leader
     if not evidence.valid:
-        return Health.UNKNOWN, "Unknown", "The logs do not show the state of any member at this time."
+        return Summary(Health.UNKNOWN, "Unknown", "The logs do not show the state of any member at this time.")
     if leader is None:
         text = "An election is in progress." if facts.leadership.exists is False else "The logs show no leader."
-        return Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}"
+        return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
     missing = [node for node in facts.members if node not in evidence.valid]
     unknown = [f"There is no log of {members_text(missing)} for this time."] if missing else []
-    return Health.UNKNOWN, "No fault logged", " ".join([f"{leader} is leader.", *unknown, facts.writes.text])
+    return Summary(Health.UNKNOWN, "No fault logged", " ".join([f"{leader} is leader.", *unknown, facts.writes.text]))
 
 
 def _doubt_about_clients(evidence: Evidence, node: str) -> str:
@@ -163,18 +177,16 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     return f"Waiting for the first status of {node}." * is_due
 
 
-def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, str]:
+def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
     """The cluster is only healthy if that is proved."""
     state, evidence, leadership = facts.state, facts.evidence, facts.leadership
     if any(not known.value.node and not known.value.is_confirmed for known in state.data_losses):
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
-        return Health.UNKNOWN, "Data may be lost", text
+        return Summary(Health.UNKNOWN, "Data may be lost", text)
     if not evidence.valid:
-        return Health.UNKNOWN, "Unknown", f"No {state.server} is reporting. {facts.writes.text}"
+        return Summary(Health.UNKNOWN, "Unknown", f"No {state.server} is reporting. {facts.writes.text}")
     if not leadership.exists:
-        is_election = leadership.exists is False
-        text = "An election is in progress." if is_election else "No leader is known."
-        return Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}"
+        return _without_leader(facts)
     leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
     unknown = [
         one
@@ -182,19 +194,49 @@ def _without_problem(facts: Facts, tolerance: int | None) -> tuple[Health, str, 
         if one.reachability is not Reachability.REACHABLE and not evidence.has_joined(node, _JOINING_NS)
     ]
     if not unknown and (doubt := max((_doubt_about_clients(evidence, node) for node in facts.members), default="")):
-        return Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}"
+        return Summary(Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}")
     unseen = next((one for one in state.open_incidents if _may_go_on(one, facts)), None)
     if not unknown and unseen is not None:
-        return Health.UNKNOWN, "Unknown", f"{leader} It is unknown whether this is over: {unseen.sentence}"
+        return Summary(Health.UNKNOWN, "Unknown", f"{leader} It is unknown whether this is over: {unseen.sentence}")
     if not unknown and facts.writes.writes is not Writes.UNKNOWN and not evidence.is_partial:
-        return Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}"
-    sentences = [leader, _PARTIAL_LIST] if evidence.is_partial else [leader]
-    if unknown and all(evidence.is_connecting(one.id) for one in unknown):
-        sentences.append(f"Connecting to {members_text([one.id for one in unknown])}.")
-    elif len(unknown) == 1 and unknown[0].reason is not None:
-        sentences.append(unknown[0].reason.text)
-    elif unknown:
-        sentences.append(f"The state of {members_text([one.id for one in unknown])} is unknown.")
-    if facts.writes.writes is Writes.WORKING:
-        return Health.UNKNOWN, "Writes work", " ".join(sentences)
-    return Health.UNKNOWN, "Unknown", " ".join([*sentences, facts.writes.text])
+        return Summary(Health.HEALTHY, "Healthy", f"{leader} {_writes_text(facts, tolerance)}")
+    if not unknown and not evidence.is_partial:
+        return Summary(Health.UNKNOWN, "Unknown", f"{leader} {facts.writes.text}")
+    headline = "There is a leader" if leadership.leader is None else f"{leadership.leader} is leader"
+    sentences = [
+        _unknown_members_text(unknown, evidence),
+        facts.writes.text,
+        _PARTIAL_LIST if evidence.is_partial else "",
+    ]
+    detail = " ".join(filter(None, sentences))
+    return Summary(Health.UNKNOWN, _in_term(headline, leadership.term), detail, is_partial=True)
+
+
+def _without_leader(facts: Facts) -> Summary:
+    """A single gateway shows the role of its node, even if that does not name the leader."""
+    (node, observer), *_others = facts.evidence.valid.items()
+    text = "An election is in progress." if facts.leadership.exists is False else "No leader is known."
+    detail = f"{text} {facts.writes.text}"
+    if len(facts.evidence.observers) > 1 or facts.members[node].role is not Role.FOLLOWER:
+        return Summary(Health.UNKNOWN, "Unknown", detail)
+    headline = _in_term(f"{node} is follower", observer.report.present_term)
+    return Summary(Health.UNKNOWN, headline, detail, is_partial=True)
+
+
+def _in_term(text: str, term: int | None) -> str:
+    return text if term is None else f"{text} in term {term}"
+
+
+def _unknown_members_text(unknown: Sequence[MemberHealth], evidence: Evidence) -> str:
+    nodes = [member.id for member in unknown]
+    if not nodes:
+        return ""
+    if all(map(evidence.is_connecting, nodes)):
+        return f"Connecting to {members_text(nodes)}."
+    if len(unknown) == 1 and unknown[0].reason is not None and nodes[0] in evidence.observers:
+        return unknown[0].reason.text
+    # It is only unknown whether the leader gets their responses.
+    followers = [member.id for member in unknown if member.role is Role.FOLLOWER]
+    others = [node for node in nodes if node not in followers]
+    sentences = [f"{members_text(followers)} {'follows' if len(followers) == 1 else 'follow'} it."] if followers else []
+    return " ".join([*sentences, f"The state of {members_text(others)} is unknown."] if others else sentences)

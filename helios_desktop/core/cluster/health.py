@@ -149,6 +149,8 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     findings:        most important first
     reasons:         the findings and what is known about each member: most severe first
     blind_spot:      sentences: what the monitor cannot see although the members respond, and what helps; "" for nothing
+    is_partial:      nothing is wrong in the part of the cluster that is seen. The level is unknown, and the headline
+                     says what is known
     """
 
     level: Health = Health.UNKNOWN
@@ -167,6 +169,7 @@ class ClusterHealth(Struct, frozen=True, gc=False):
     findings: tuple[Finding, ...] = ()
     reasons: tuple[Reason, ...] = ()
     blind_spot: str = ""
+    is_partial: bool = False
 
     @property
     def text(self) -> str:

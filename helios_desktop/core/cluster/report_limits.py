@@ -62,7 +62,7 @@ def _new_names(before: MemberReport, report: MemberReport) -> list[str]:
     if report.contacts is not None and report.contacts is not before.contacts:
         names += report.contacts.value
     if report.latency is not None and report.latency is not before.latency:
-        names += report.latency.value.peers or ()
+        names += (*(report.latency.value.peers or ()), *(report.latency.value.aggregated or ()))
     return names
 
 
@@ -78,8 +78,11 @@ def _with_safe_names(before: MemberReport, report: MemberReport) -> MemberReport
         report = replace(report, members=known if is_known else Sourced(members, observation))
     if report.contacts is not None and report.contacts is not before.contacts:
         report = replace(report, contacts=replace(report.contacts, value=_safe_keys(report.contacts.value)))
-    if report.latency is not None and report.latency is not before.latency and report.latency.value.peers:
-        latency = replace(report.latency.value, peers=_safe_keys(report.latency.value.peers))
+    if report.latency is not None and report.latency is not before.latency:
+        peers, by_rpc = report.latency.value.peers, report.latency.value.aggregated
+        latency = replace(
+            report.latency.value, peers=peers and _safe_keys(peers), aggregated=by_rpc and _safe_keys(by_rpc)
+        )
         report = replace(report, latency=replace(report.latency, value=latency))
     return report
 

@@ -15,7 +15,7 @@ import numpy.typing as npt
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.counter_samples import has_present_metrics, is_counter, is_rate_interval
+from helios_desktop.core.cluster.counter_samples import has_present_metrics, is_counter, is_rate_interval, is_reporting
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.cluster.subscriptions import health_without_status, off_spans
@@ -46,12 +46,15 @@ _STORED_DTYPE: Final = "<f8"
 _FLOAT_BYTES: Final = 8
 
 Array = npt.NDArray[np.float64]
-Stat = Literal["p50", "p90", "p99", "max", "value"]
+Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value"]
 SeriesKind = Literal[
-    "rpc", "peer", "round_trip", "commit_rate", "lag", "term", "messages", "gauge", "counter", "measured"
+    "rpc", "rpc_range", "peer", "round_trip", "commit_rate", "lag", "term", "messages", "gauge", "counter", "measured"
 ]
+RANGE_STATS: Final[tuple[Stat, ...]] = ("avg", "min", "max")
+"""What the guide's `latency` message has for each kind of RPC. It does not say which period they cover."""
 _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "rpc": Topic.LATENCY,
+    "rpc_range": Topic.LATENCY,
     "peer": Topic.LATENCY,
     "commit_rate": Topic.STATUS,
     "lag": Topic.STATUS,
@@ -63,6 +66,7 @@ _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
 _FROM_THE_LEADER: Final = ("rpc", "peer", "commit_rate")
 _VALID_S: Final[Mapping[SeriesKind, float]] = {
     "round_trip": ROUND_TRIP_VALID_S,
+    "rpc_range": _MISSED_PERIODS * STATUS_PERIOD_S,
     "counter": _MISSED_PERIODS * STATUS_PERIOD_S,
 }
 """The pause between two samples that is never a gap."""
@@ -74,7 +78,7 @@ class SeriesKey(Struct, frozen=True, order=True):
     kind:     "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
               "lag" in entries, "term" is the highest one known, and "messages" the number per second. "gauge" and
               "counter" are custom metrics as reported; graphs show how fast a counter grows. "measured" is the graph
-              of a rule
+              of a rule. "rpc_range" has the `RANGE_STATS` in milliseconds, from a server without percentiles
     name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
     stat:     "value" if there is only one
     observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
@@ -86,6 +90,11 @@ class SeriesKey(Struct, frozen=True, order=True):
     stat: Stat
     observer: str = ""
     rpc: str = ""
+
+    @property
+    def is_bound(self) -> bool:
+        """Whether it is the minimum or the maximum beside an average. Its graph is read by the average."""
+        return self.kind == "rpc_range" and self.stat != "avg"
 
 
 class SeriesTail(Struct, frozen=True, gc=False):
@@ -322,13 +331,20 @@ class SeriesStore:
             return
         if observer.is_catching_up:
             return  # the gateway repeats old values after a reconnect
-        known = before.observers.get(observation.observer)
+        self._add_reported(after, before.observers.get(observation.observer), observer, observation)
+
+    def _add_reported(
+        self, after: ClusterState, known: ObserverState | None, observer: ObserverState, observation: Observation
+    ) -> None:
+        """Add the samples of what is new in an observer's report. `known` is the observer before."""
         last_latency, last_status = (None, None) if known is None else (known.report.latency, known.report.status)
         latency, status = observer.report.latency, observer.report.status
         has_latency = latency is not None and latency is not last_latency
         has_status = status is not None and status is not last_status
         if known is not None and observer.report.measurements is not known.report.measurements:
             self._add_measured(after, observer, observation.received_ns)
+        if has_latency and observer is _find_range_reporter(after):
+            self._add_ranges(after, observer)
         if not (has_latency or has_status):
             return
         is_leader = observer.node is not None and observer.node == after.health.leader
@@ -358,6 +374,12 @@ class SeriesStore:
             for stat, value in percentiles:
                 if value is not None:
                     self._append(SeriesKey(kind, name, stat, key_observer, rpc), value, state, observer, at_ns, source)
+
+    def _add_ranges(self, state: ClusterState, observer: ObserverState) -> None:
+        for name, stats in _ranges(observer).items():
+            values_ms = stats.avg_value_ms, stats.min_value_ms, stats.max_value_ms
+            for stat, value_ms in zip(RANGE_STATS, values_ms, strict=True):
+                self._append(SeriesKey("rpc_range", name, stat), value_ms, state, observer, state.now_ns)
 
     def _add_lags(self, before: ClusterState, after: ClusterState) -> None:
         for node in after.nodes.values():
@@ -399,6 +421,8 @@ class SeriesStore:
             return
         if any(not observer.is_stale for observer in state.observers.values()):
             self._add_term(state, now_ns)
+        if (reporter := _find_range_reporter(state)) is not None:
+            self._add_ranges(state, reporter)  # a value that is only sent when it changes is valid until the next
         for observer in state.observers.values():
             if observer.opened_ns is None or observer.capabilities.has_hindsight:
                 continue
@@ -476,7 +500,7 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
     responding = {name: peer for name, peer in peers.items() if _has_responded(known.get(name), peer)}
     for name, stats in (after.aggregated or {}).items():
         is_new = stats != (before.aggregated or {}).get(name, stats)
-        if (responding or not peers) if is_heartbeat(name) else is_new:
+        if stats.p99_value_ms is not None and ((responding or not peers) if is_heartbeat(name) else is_new):
             yield "rpc", name, "", stats, ""
     for name, peer in responding.items():
         if peer.append_entries is not None and peer.append_entries.count:
@@ -489,6 +513,30 @@ def _new_statistics(before: Latency, after: Latency) -> Iterator[tuple[SeriesKin
             yield "peer", name, "request_vote", peer.request_vote, ""
         if old.install_snapshot not in (None, peer.install_snapshot):
             yield "peer", name, "install_snapshot", peer.install_snapshot, ""
+
+
+def _ranges(observer: ObserverState) -> dict[str, Stats]:
+    """Return the last latency that a server has sent for each kind of RPC, if it has no percentiles."""
+    latency = observer.report.latency
+    by_rpc = {} if latency is None else latency.value.aggregated or {}
+    return {name: stats for name, stats in by_rpc.items() if stats.count and stats.p99_value_ms is None}
+
+
+def _find_range_reporter(state: ClusterState) -> ObserverState | None:
+    """Return the server whose latency ranges are drawn at present: the leader's, or else any that has some."""
+    off_ns = _last_off_ns(state, Topic.LATENCY)
+    reporters = (
+        observer
+        for observer in state.observers.values()
+        if observer.report.latency is not None and observer.report.latency.at_ns >= off_ns
+        if _ranges(observer) and is_reporting(observer)
+    )
+    return min(reporters, key=lambda observer: (not observer.report.has_role(Role.LEADER), observer.name), default=None)
+
+
+def range_rpcs(keys: Iterable[SeriesKey]) -> list[str]:
+    """Return the kinds of RPC that have "rpc_range" series, AppendEntries first."""
+    return sorted({key.name for key in keys if key.kind == "rpc_range"}, key=lambda rpc: (not is_heartbeat(rpc), rpc))
 
 
 def _has_responded(before: PeerLatency | None, after: PeerLatency) -> bool:

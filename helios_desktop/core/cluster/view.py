@@ -285,7 +285,7 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     tolerance = most if most == least and leadership.exists and not evidence.is_partial else None
     if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
         tolerance = 0
-    level, headline, detail = sum_up(facts, findings, tolerance)
+    level, headline, detail, is_partial = sum_up(facts, findings, tolerance)
     reasons = [Reason(one.text, one.level, next(iter(one.nodes), ""), one.evidence) for one in findings]
     explained = {node for one in findings if one.level is not Health.HEALTHY for node in one.nodes}
     reasons += (one.reason for one in members.values() if one.reason and not (one.is_lost and one.id in explained))
@@ -306,6 +306,7 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         tuple(findings),
         tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
         find_blind_spot(evidence),
+        is_partial,
     )
 
 

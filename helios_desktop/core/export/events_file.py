@@ -135,14 +135,15 @@ def frame_line(observation: Observation) -> str:
 def log_line(event: Event, zone: tzinfo | None) -> str:
     """Return the line that the documented Go client logs: the time in seconds, and the message with sorted keys.
 
-    An event that is not a received message has the same format, with `reported_by`, and with `derived` if inferred.
+    `node` is added, because most messages do not name theirs. An event that is not a received message has the same
+    format, with `reported_by`, and with `derived` if inferred.
     """
-    text = _encode_sorted(_logged_message(event)).decode()
+    text = _encode_sorted(_logged_message(event) | ({"node": event.node} if event.node else {})).decode()
     escaped = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], text)
     return f"{_datetime(event.at_ns, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"
 
 
-def _logged_message(event: Event) -> object:
+def _logged_message(event: Event) -> dict[str, Any]:
     if event.observation.kind is Kind.FRAME and not event.is_derived:
         try:
             message = _decode_as_go(event.observation.text)

@@ -203,7 +203,7 @@ def _writes_text(summary: RangeSummary) -> str:
 
 def _worst(curves: Curves, state: ClusterState) -> Measured | None:
     kind, lines = GRAPH_KINDS[curves.keys[0]], curves.of(curves.keys[0])
-    if not lines:
+    if not lines or lines[0][0].kind == "rpc_range":  # no rule checks these
         return None
     values = {line_name(key, state): float(one.low.min() if kind.is_low_bad else one.high.max()) for key, one in lines}
     worst = min(values.values()) if kind.is_low_bad else max(values.values())

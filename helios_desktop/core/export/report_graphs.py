@@ -5,7 +5,7 @@ size. The memory that it uses does not grow with the length of the recording.
 """
 
 import math
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import accumulate
 from typing import Final, NamedTuple
@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.health import LOST
 from helios_desktop.core.cluster.incident_story import IncidentStory
 from helios_desktop.core.cluster.role_history import role_intervals
 from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s
+from helios_desktop.core.cluster.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s, range_rpcs
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.model.formatting import Clock, amount_text, bytes_text, duration_text, latency_text
@@ -39,6 +39,7 @@ _NAME_GAP: Final = 16
 _MARK_GAP: Final = 3.2
 """The least distance of the names of lines, and of numbered marks, in percent."""
 _MAX_LINES: Final = 9
+_BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
 _TICKS_S: Final = (
     *(1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 10_800, 21_600, 43_200),
     *(86_400, 172_800, 604_800, 2_592_000, 31_536_000),
@@ -177,6 +178,9 @@ class Curve:
         return "".join(points)
 
 
+Lines = list[tuple[SeriesKey, Curve]]
+
+
 class GraphKind(NamedTuple):
     """What a graph shows: the series of the first of `kinds` that has any."""
 
@@ -201,7 +205,9 @@ class GraphKind(NamedTuple):
 
 
 GRAPH_KINDS: Final = {
-    "latency": GraphKind("Latency p99", "ms", ("peer", "rpc"), explanation="How long the leader waits for responses."),
+    "latency": GraphKind(
+        "Latency p99", "ms", ("peer", "rpc", "rpc_range"), explanation="How long the leader waits for responses."
+    ),
     "round_trip": GraphKind("Average round trip", "ms", ("round_trip",), explanation="From the leader to a member."),
     "commit_rate": GraphKind("Commits", "/s", ("commit_rate",), is_low_bad=True),
     "lag": GraphKind("Lag", "", ("lag",), explanation="Committed entries that a member has not applied yet."),
@@ -226,14 +232,14 @@ class Curves:
             is_wanted = any(
                 key.kind in GRAPH_KINDS[one].kinds and (key.kind != "measured" or key.name == one) for one in self.keys
             )
-            if not is_wanted or key.stat not in ("p99", "value") or key.rpc:
+            if not is_wanted or key.rpc or (key.stat not in ("p99", "value") and key.kind != "rpc_range"):
                 continue
             if key not in self._curves and len(self._curves) < MAX_CURVES:
                 self._curves[key] = Curve(self.span)
             if key in self._curves:
                 self._curves[key].add(series.times_s, series.values, series.breaks_s)
 
-    def of(self, graph_key: str) -> list[tuple[SeriesKey, Curve]]:
+    def of(self, graph_key: str) -> Lines:
         """Return the lines of a graph. Latencies are those that the leader reported, if it did."""
         for kind in GRAPH_KINDS[graph_key].kinds:
             found = [(key, curve) for key, curve in self._curves.items() if key.kind == kind and curve.columns]
@@ -242,8 +248,18 @@ class Curves:
             elif kind != "commit_rate":
                 found = [(key, curve) for key, curve in found if key.observer == min(one.observer for one, _ in found)]
             if found:
-                return found[:_MAX_LINES]
+                return found
         return []
+
+    def graphs(self) -> Iterator[tuple[GraphKind, Lines]]:
+        """Yield the graphs that have data. Latency without percentiles has a graph per kind of RPC."""
+        for graph_key in self.keys:
+            shown, lines = GRAPH_KINDS[graph_key], self.of(graph_key)
+            rpcs = range_rpcs(key for key, _curve in lines)
+            for rpc in rpcs:
+                yield shown._replace(title=f"Latency of {rpc}"), [line for line in lines if line[0].name == rpc]
+            if lines and not rpcs:
+                yield shown, lines[:_MAX_LINES]
 
 
 class Scale(NamedTuple):
@@ -310,22 +326,26 @@ class ReportGraph(NamedTuple):
 
 
 def graph(
-    key: str, curves: Curves, state: ClusterState, colours: Mapping[str, MemberColour], during: Range | None
-) -> ReportGraph | None:
-    """Draw a graph; None without data.
+    shown: GraphKind,
+    found: Lines,
+    span: Range,
+    state: ClusterState,
+    colours: Mapping[str, MemberColour],
+    during: Range | None,
+) -> ReportGraph:
+    """Draw a graph of the time range `span`.
 
     during: the time of an incident. The extreme is that within it, as in the window, and the usual value that before it
     """
-    shown, found = GRAPH_KINDS[key], curves.of(key)
-    if not found:
-        return None
     lows, highs = np.array([curve.low for _, curve in found]), np.array([curve.high for _, curve in found])
     scale = Scale.of(
         np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]]), can_be_log=shown.unit == "ms"
     )
-    ends_ns = curves.span if during is None else (during[0], during[1] + round(SUMMED_UP_S * NS))
-    first, last = (min(COLUMNS - 1, int(percent(at_ns, curves.span) / 100 * COLUMNS)) for at_ns in ends_ns)
+    ends_ns = span if during is None else (during[0], during[1] + round(SUMMED_UP_S * NS))
+    first, last = (min(COLUMNS - 1, int(percent(at_ns, span) / 100 * COLUMNS)) for at_ns in ends_ns)
     is_low = shown.is_low_bad and during is not None
+    # The numbers beside the graph are those of the average, and not of its minimum and maximum.
+    lows, highs = (values[[not series.is_bound for series, _curve in found]] for values in (lows, highs))
     since, before = (lows if is_low else highs)[:, first : last + 1], highs[:, : first if during else COLUMNS]
     since, before = since[np.isfinite(since)], before[np.isfinite(before)]
     lines: list[DrawnLine] = []
@@ -334,14 +354,15 @@ def graph(
         y = scale.y(curve.high[curve.columns[-1]])
         is_named = all(one.name != (name or "cluster") for one in lines)
         path = curve.path(scale.y, is_stepped=shown.is_stepped)
-        lines.append(DrawnLine((name or "cluster") * is_named, path, y, colours.get(name)))
+        colour = _BOUND_COLOUR if series.is_bound else colours.get(name)
+        lines.append(DrawnLine((name or "cluster") * is_named, path, y, colour))
     named = sorted((one for one in lines if one.name), key=lambda one: one.y)
     for line, y in zip(named, spread([one.y for one in named], _NAME_GAP), strict=True):
         line.y = y
     is_high = highs.max() > shown.high > scale.bottom
     word, usual = ("highest", "{} before") if shown.is_stepped else ("peak", "usually {}")
     if is_low and during is not None:
-        times_s = np.linspace(curves.span[0] / NS, curves.span[1] / NS, COLUMNS, endpoint=False)
+        times_s = np.linspace(span[0] / NS, span[1] / NS, COLUMNS, endpoint=False)
         has_gap = any(longest_gap_s(times_s[one.columns], during[0] / NS, during[1] / NS) for _, one in found)
         word = "lowest seen" if has_gap else "lowest"
     ticks = [value for value in scale.ticks if not (shown.is_stepped and value % 1)]
@@ -360,7 +381,9 @@ def graph(
 
 
 def line_name(series: SeriesKey, state: ClusterState) -> str:
-    """Return the member that a series is about; "" for the cluster."""
+    """Return the member that a series is about, or the statistic of a latency range; "" for the cluster."""
+    if series.kind == "rpc_range":
+        return series.stat
     if series.kind != "measured":
         return series.name
     observer = state.observers.get(series.observer)
@@ -401,7 +424,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         for bar in stops:
             bar.kind, bar.text = "lost", bar.title.rpartition(", ")[2]
         lanes += [("No writes", stops)] * bool(stops)
-    graphs = [found for key in curves.keys if (found := graph(key, curves, summary.end, colours, during))]
+    graphs = [graph(*found, span, summary.end, colours, during) for found in curves.graphs()]
     marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]
     return Chart(
         lanes,

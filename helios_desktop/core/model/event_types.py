@@ -80,8 +80,8 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
     ),
     "error": EventType(
         Severity.WARNING,
-        "The server returned an error instead of data, usually because its node is stopped. "
-        "Check that {node} is running, then the server's log around {at}.",
+        "The server reported an error. That alone does not mean that {node} has failed. "
+        "Check the server's log around {at}.",
     ),
     "pong": EventType(
         Severity.INFO,

@@ -9,7 +9,8 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
 
-INCIDENT_TYPES: Final = frozenset({"incident", "outage", "incident_noted", "incident_changed", "incident_resolved"})
+BEGIN_TYPES: Final = frozenset({"incident", "outage", "incident_noted"})
+INCIDENT_TYPES: Final = BEGIN_TYPES | {"incident_changed", "incident_resolved"}
 
 
 class IncidentRow(Struct, frozen=True):

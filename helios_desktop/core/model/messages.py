@@ -99,11 +99,12 @@ class Stats(Struct, frozen=True, gc=False, omit_defaults=True):
     last_error_unix: BoundedInt | None = None
 
     def summary(self) -> str:
-        """Return average, 99th percentile and maximum as text."""
+        """Return the average, the 99th percentile or else the minimum, and the maximum as text."""
         if not self.count:
             return UNKNOWN  # without samples, the zeros are not measurements
         p99 = "" if self.p99_value_ms is None else f", p99 {latency_text(self.p99_value_ms)}"
-        return f"avg {latency_text(self.avg_value_ms)}{p99}, max {latency_text(self.max_value_ms)}"
+        low = f", min {latency_text(self.min_value_ms)}"
+        return f"avg {latency_text(self.avg_value_ms)}{p99 or low}, max {latency_text(self.max_value_ms)}"
 
 
 class PeerLatency(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -256,6 +257,13 @@ class Uptime(Struct, frozen=True, gc=False, omit_defaults=True):
         if self.statistics is not None:
             return self.statistics.current_uptime_ms * _NS_PER_MS
         return parse_duration(self.current_uptime)
+
+    @property
+    def total_ns(self) -> int | None:
+        """Uptime of all sessions in nanoseconds; None if it is unknown."""
+        if self.statistics is not None and self.statistics.total_uptime_ms is not None:
+            return self.statistics.total_uptime_ms * _NS_PER_MS
+        return parse_duration(self.total_uptime or "")
 
     def summary(self, _event_type: str) -> str:
         sessions = "" if self.total_sessions is None else f", session {self.total_sessions}"
@@ -539,7 +547,7 @@ class Latency(Struct, frozen=True, gc=False, omit_defaults=True):
 class CustomMetrics(Struct, frozen=True, gc=False):
     """The metrics in a message: those that changed, or all of them (`is_complete`), so that a missing one was removed.
 
-    removed: names that no longer exist, found by comparing two complete sets
+    removed: names that no longer exist: sent as null, or found by comparing two complete sets
     """
 
     metrics: Annotated[dict[str, Metric], Meta(max_length=MAX_METRICS)]
@@ -564,11 +572,18 @@ class CustomMetrics(Struct, frozen=True, gc=False):
 
 
 class ServerError(Struct, frozen=True, gc=False, omit_defaults=True):
-    """The documented `error` message. `lost` is from the demo gateway: how many messages it dropped."""
+    """An error of the gateway (guide, "Error"). Its text is only shown, and proves nothing about the node.
+
+    Only the demo gateway sends the last two fields.
+
+    lost:         how many messages it dropped
+    node_stopped: it sends this error instead of a status, because the node's process has ended
+    """
 
     error: Text = ""
     message: Text | None = None
     lost: BoundedInt | None = None
+    node_stopped: bool = False
 
     def summary(self, _event_type: str) -> str:
         return self.error or "error without a message"

@@ -400,7 +400,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     members:      its member list, sorted by id, with the observation that showed it first on this connection. It has
                   the member itself, unless the member does not list itself
     lists_itself_twice: another member in its list has the same id
-    hides_members: a proxy does not pass on the list, so `members` has only those that have responded through it
+    hides_members: the server or a proxy does not pass on the list, so `members` has only those that have responded
     contacts:     by peer. A report from before its present role does not count
     measurements: the last `KEPT_MEASUREMENTS` of this process, oldest first; measured: the observation of the last
     trend:        its usage, also before a restart: every 5 s for 3 min, and before that every minute for an hour

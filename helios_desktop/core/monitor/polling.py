@@ -29,9 +29,6 @@ _POLLED: Final[tuple[tuple[Topic, type[Body]], ...]] = (
     (Topic.CUSTOM_METRICS, CustomMetrics),
 )
 
-_PUSHED_ON_CHANGE: Final = frozenset({Topic.SNAPSHOT, Topic.CUSTOM_METRICS})
-"""Topics without a period: the documented API pushes each change, so no message means no change."""
-
 
 def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) -> frozenset[type[Body]]:
     """Return the types of messages to poll at a gateway: those of subscribed topics that it does not push.
@@ -68,12 +65,8 @@ def _lost_ns(state: ClusterState) -> int:
 
 def _must_poll(observer: ObserverState, topic: Topic, message: type[Body], now_ns: int) -> bool:
     stats = observer.topics[topic]
-    if not stats.requested or observer.report.status is None or observer.opened_ns is None:
+    # The guide has no REST, and names no period for these topics: no message means no change.
+    if observer.capabilities.pushes_changes or not stats.requested or observer.report.status is None:
         return False
     is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
-    if not observer.capabilities.pushes_changes:
-        # The uptime history is never pushed, even if the uptime is.
-        return message is UptimeHistory or not is_pushed
-    if topic in _PUSHED_ON_CHANGE or message is UptimeHistory:
-        return False
-    return now_ns - observer.opened_ns > PUSH_TIMEOUT_NS and not is_pushed
+    return message is UptimeHistory or not is_pushed  # the history is never pushed, even if the uptime is

@@ -1,9 +1,14 @@
 """From samples to columns of dots."""
 
+import re
+
 import numpy as np
 
 from helios_desktop.cli.terminal.graphs import TimeAxis, _scale, trace
 from helios_desktop.core.cluster.series import Series
+from tests.cli.terminal.played import PlayedMonitor, screen
+from tests.core.cluster.guide import GATEWAY, Guide
+from tests.guide_server import EXAMPLES
 
 AXIS = TimeAxis(now_s=99, step_s=10, columns=10)
 
@@ -36,3 +41,12 @@ def test_good_latency_does_not_fill_its_graph() -> None:
     good = trace(series_of(dict.fromkeys(range(100), 1.0)), AXIS)
     scale, is_log = _scale([good], "ms")
     assert (scale(good.values).max(), is_log) == (0.1, False)
+
+
+def test_latency_without_percentiles_has_rows_for_average_minimum_and_maximum() -> None:
+    guide = Guide()
+    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    guide.run(60)
+    shown = screen(PlayedMonitor(guide.observations))
+    assert "Latency of append_entries" in shown
+    assert re.findall(r"(avg|min|max) .*?([0-9.]+ ms)", shown) == [("avg", "2.5 ms"), ("min", "1 ms"), ("max", "10 ms")]

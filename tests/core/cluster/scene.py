@@ -23,7 +23,7 @@ from helios_desktop.core.sources.helios.rest import RestCall
 NS = 1_000_000_000
 START_S = 1_800_000_000
 THREE = ("node1", "node2", "node3")
-STOPPED = {"error": "Failed to retrieve cluster status"}
+STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
 """What a gateway sends instead of a status while its node is stopped."""
 
 

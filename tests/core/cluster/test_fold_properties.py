@@ -224,7 +224,7 @@ def recording_of_random_faults(seed: int) -> list[Observation]:
                 seen.append(connection_observation(node, epochs[node], now_ns, live))
             if second % 5 or rng.random() < 0.05:
                 continue
-            body: dict[str, Any] = {"error": "Failed to retrieve cluster status"}
+            body: dict[str, Any] = {"error": "Failed to retrieve cluster status", "node_stopped": True}
             if node in running:
                 body = {
                     "node_id": node,

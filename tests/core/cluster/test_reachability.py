@@ -52,7 +52,7 @@ def test_restarted_member_leaves_it_known_that_writes_work() -> None:
     scene.live("node3")
     scene.status("node3")
     health = viewed(scene).health
-    assert health.text == "Writes work. node1 is leader. node3 is running, but has not responded to node1 recently."
+    assert health.detail == "node3 is running, but has not responded to node1 recently. Writes work."
 
 
 def test_late_report_shows_when_the_peer_responded_by_the_clock_of_the_gateway() -> None:

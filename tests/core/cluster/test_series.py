@@ -109,6 +109,8 @@ def test_commit_rate_comes_from_the_leaders_status() -> None:
 def test_latency_series_come_only_from_the_leader() -> None:
     scene = three_live()
     reported = latency(peer("node2", p50=1.5), peer("node3", p50=2.5))
+    for reported_peer in reported["peers"].values():
+        reported_peer["append_entries"]["p99_value_ms"] = 3.0
     reported["aggregated"]["append_entries"] = reported["peers"]["node2"]["append_entries"]
     reported["aggregated"]["request_vote"] = {**reported["peers"]["node2"]["append_entries"], "count": 0}
     scene.frame("node1", "latency", reported)
@@ -117,7 +119,7 @@ def test_latency_series_come_only_from_the_leader() -> None:
     assert {(key.kind, key.name, key.stat) for key in keys if key.stat != "value"} == {
         (kind, name, stat)
         for kind, name in (("rpc", "append_entries"), ("peer", "node2"), ("peer", "node3"))
-        for stat in ("p50", "max")
+        for stat in ("p50", "p99", "max")
     }
     series = scene.series.get(SeriesKey("peer", "node3", "p50"))
     assert series is not None

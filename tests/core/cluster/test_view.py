@@ -44,7 +44,7 @@ def test_joining_member_does_not_make_the_health_unknown() -> None:
     scene.frame("node1", "latency", latency(peer("node2") | seen, peer("node3") | seen))
     scene.wait(2)
     health = viewed(scene).health
-    assert health.text == "Writes work. node1 is leader. node4 was added. There is no report about it yet."
+    assert health.text == "node1 is leader in term 1. The state of node4 is unknown. Writes work."
     assert health.level is Health.UNKNOWN
 
 

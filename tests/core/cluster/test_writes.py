@@ -91,7 +91,7 @@ def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int
 def test_start_says_what_the_monitor_is_waiting_for() -> None:
     cluster = PolledCluster(calm_s=1, connecting="bc")
     waiting = "The next reports will show whether writes work."
-    assert cluster.state.health.detail == f"a is leader. Connecting to b and c. {waiting}"
+    assert cluster.state.health.detail == f"Connecting to b and c. {waiting}"
     for name in "bc":
         cluster.connect(name, Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(1)

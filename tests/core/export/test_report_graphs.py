@@ -19,6 +19,8 @@ from helios_desktop.core.export.report_graphs import (
     time_ticks,
 )
 from helios_desktop.core.model.formatting import Clock
+from tests.core.cluster.guide import GATEWAY, Guide
+from tests.guide_server import EXAMPLES
 
 NS = 1_000_000_000
 SPAN = (0, COLUMNS * NS)
@@ -94,6 +96,21 @@ def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
         series.append(time_s, value, origin="", is_after_gap=False)
     store.put(SeriesKey("commit_rate", "", "value", ""), series)
     curves.add(store)
-    drawn = graph("commit_rate", curves, ClusterState(), {}, (20 * NS, 30 * NS))
-    assert drawn is not None
+    drawn = graph(*next(curves.graphs()), SPAN, ClusterState(), {}, (20 * NS, 30 * NS))
     assert drawn.extreme.split() == ["14", "/s"]
+
+
+def test_latency_without_percentiles_has_a_graph_per_kind_of_rpc() -> None:
+    guide = Guide()
+    vote = {"count": 2, "avg_value_ms": 7, "min_value_ms": 6, "max_value_ms": 80}
+    guide.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote} | EXAMPLES["latency"]["aggregated"]})
+    guide.run(60)
+    span = guide.observations[0].received_ns, guide.now_ns
+    curves = Curves(span, ["latency"])
+    curves.add(guide.series)
+    drawn = [graph(*found, span, guide.state, {}, None) for found in curves.graphs()]
+    assert [(shown.title, shown.extreme.split()[0]) for shown in drawn] == [
+        ("Latency of append_entries", "2.5"),
+        ("Latency of request_vote", "7"),
+    ]
+    assert {line.name for line in drawn[0].lines} == {"avg", "min", "max"}

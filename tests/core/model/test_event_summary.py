@@ -51,7 +51,7 @@ def line(event_type: str, body: Fact) -> str:
                 '{"type":"latency","data":{"aggregated":{"append_entries":{"count":1,"avg_value_ms":2.5,'
                 '"min_value_ms":1,"max_value_ms":10}}}}'
             ),
-            "append_entries avg 2.5\xa0ms, max 10\xa0ms",
+            "append_entries avg 2.5\xa0ms, min 1\xa0ms, max 10\xa0ms",
         ),
         ('{"type":"latency","data":{"aggregated":{}}}', "no latency reported"),
         (

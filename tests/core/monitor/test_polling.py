@@ -13,7 +13,6 @@ from helios_desktop.core.model.messages import (
     UptimeHistory,
 )
 from helios_desktop.core.model.observation import Cause, Kind, Phase
-from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.helios.rest import RestCall
@@ -106,19 +105,6 @@ def test_go_gateway_is_polled_for_topics_it_does_not_push() -> None:
     assert wanted(scene) == POLLED - {CustomMetrics}
 
 
-def test_simulated_gateway_is_polled_only_for_missing_topics() -> None:
-    scene = opened()
-    scene.text(GATEWAY, subscribe_frame(ALL_TOPICS - {Topic.UPTIME}), Kind.SENT)
-    scene.status(GATEWAY, node="node1")
-    assert wanted(scene) == frozenset()
-    for _beat in range(8):
-        scene.wait(5)
-        scene.status(GATEWAY, node="node1")
-    assert wanted(scene) == {Latency}
-    scene.frame(GATEWAY, "latency", {"aggregated": {}})
-    assert wanted(scene) == frozenset()
-
-
 def test_status_is_polled_once_after_the_leader_changed() -> None:
     scene = Scene()
     scene.live("node1", "node2")
@@ -138,7 +124,7 @@ def test_stopped_node_reported_by_its_gateway_is_not_polled() -> None:
     scene.status(GATEWAY, node="node1")
     for _beat in range(10):
         scene.wait(5)
-        scene.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status"})
+        scene.frame(GATEWAY, "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     # Over REST, our own gateway uses the error message of a gateway without Raft.
     scene.rest(GATEWAY, RestCall.LATENCY, "Raft not enabled: node1 is stopped", 503)
     assert (why(scene), wanted(scene)) == (Cause.NONE, frozenset())

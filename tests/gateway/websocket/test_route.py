@@ -168,7 +168,7 @@ async def test_stopped_node_sends_an_error_instead_of_its_status(serve: Serve) -
         await served.next_of(ws, "status")
         await served.fault(fault="stop", node="node2")
         error = await served.next_of(ws, "error")
-        assert error["data"] == {"error": "Failed to retrieve cluster status"}
+        assert error["data"] == {"error": "Failed to retrieve cluster status", "node_stopped": True}
         # In place of each status, and of the first one of a newcomer.
         assert (await ws.receive_json(timeout=60))["type"] == "error"
         async with await served.open("node2") as other:

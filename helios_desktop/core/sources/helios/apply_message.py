@@ -7,6 +7,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
+    MAX_MEMBERS,
     MAX_METRICS,
     CustomMetrics,
     Latency,
@@ -61,19 +62,21 @@ def apply_status(
         log_end=None if status.indices is None else status.indices.last_log,
         match_indices={peer.id: peer.match_index for peer in peers if peer.match_index is not None},
     )
-    by_peer = latency_by_peer(status)
+    by_peer, is_first = latency_by_peer(status), report.status is None
     report = with_status(_apply_go_parts(report, status, by_peer, observation), position, observation)
     if by_peer:
         report = apply_contacts(report, by_peer, observation, offset_ns)
     if status.peers is None:
-        return replace(report, node=status.node_id)
+        # An earlier list must not count as current: it would bring back a member that was removed since.
+        itself = Sourced((ListedMember(status.node_id),), observation) if is_first else None
+        return replace(report, node=status.node_id, members=itself, hides_members=is_first or report.hides_members)
     addresses = dict.fromkeys(status.peer_ids or (), "") | {peer.id: peer.address for peer in peers}
     is_twice = status.node_id in addresses
     addresses[status.node_id] = ""
     listed, known = tuple(ListedMember(*member) for member in sorted(addresses.items())), report.members
     if known is None or known.value != listed or known.observation.epoch != observation.epoch:
         known = Sourced(listed, observation)
-    return replace(report, node=status.node_id, members=known, lists_itself_twice=is_twice)
+    return replace(report, node=status.node_id, members=known, lists_itself_twice=is_twice, hides_members=False)
 
 
 def apply_contacts(
@@ -126,10 +129,20 @@ def apply_state_change(report: MemberReport, change: StateChange, observation: O
     return replace(report, role=report.role if is_known else Sourced(role, observation), term=term, stopped=None)
 
 
+def apply_latency(report: MemberReport, latency: Latency, observation: Observation) -> MemberReport:
+    """Return the report with this latency. A kind of RPC that the guide's form leaves out keeps its last values."""
+    if report.latency is not None and latency.peers is None and latency.aggregated is not None:
+        merged = {**(report.latency.value.aggregated or {}), **latency.aggregated}
+        latency = replace(latency, aggregated=merged) if len(merged) <= MAX_MEMBERS else latency
+    return replace(report, latency=Sourced(latency, observation))
+
+
 def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Observation) -> MemberReport:
     """Return the report with these metrics. Those that are not a complete set are added to the known ones."""
     if report.metrics is not None and not metrics.is_complete:
         merged = {**report.metrics.value.metrics, **metrics.metrics}
+        for name in metrics.removed:
+            merged.pop(name, None)
         # New names in each message must not fill the memory.
         metrics = CustomMetrics(merged if len(merged) <= MAX_METRICS else dict(islice(merged.items(), MAX_METRICS)))
     return replace(report, metrics=Sourced(metrics, observation))

@@ -64,6 +64,7 @@ class Connection:
 
     phase:      the current phase
     epoch:      the number of the current or last WebSocket
+    topics:     the subscription
     has_worked: whether data was ever received
     """
 
@@ -97,7 +98,7 @@ class Connection:
         self._has_renewed_expired_login = False
         self._has_renewed_for_read = False
 
-        self._topics = topics
+        self.topics = topics
         self._socket: SocketLiveness | None = None
         self._cursor: ResumeCursor | None = None  # where the last WebSocket ended, to resume there
         self._socket_retry_ns = 0
@@ -208,9 +209,9 @@ class Connection:
         self._start_attempt(now_ns, Cause.ASKED)
 
     def _subscribe(self, topics: frozenset[Topic]) -> None:
-        if topics != self._topics:
+        if topics != self.topics:
             self._cursor = None
-        self._topics = topics
+        self.topics = topics
         socket = self._socket
         if socket is not None and socket.is_usable:
             self._emit(Send(socket.epoch, subscribe_frame(topics)))
@@ -281,7 +282,7 @@ class Connection:
             return
         self._has_renewed_for_read = False
         self._set_phase(Phase.SYNCING, Failure(Cause.NONE))
-        self._emit(Send(epoch, subscribe_frame(self._topics)))
+        self._emit(Send(epoch, subscribe_frame(self.topics)))
         self._ping(socket, now_ns)
 
     def _on_first_frame(self, epoch: int, now_ns: int) -> None:

@@ -31,6 +31,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.messages import (
     MAX_INT64,
     MAX_MEMBERS,
+    MAX_METRICS,
     MAX_TEXT,
     CustomMetrics,
     HealthSummary,
@@ -216,6 +217,7 @@ def status_of(data: Any, decoder: PartialDecoder) -> Status:
     """Decode a status. Only the id of the node is required: `node.id` or `node_id` (rows 8 to 13)."""
     value = _object(data)
     parts = {
+        "peers": [] if value.get("peers", ()) is None else value.get("peers"),  # Go writes an empty list as null
         "uptime_stats": _with_uptime_ms(value.get("uptime_stats")),
         "snapshot": _with_has_snapshot(value.get("snapshot")),
         "custom_metrics": _table(value.get("custom_metrics") or None),
@@ -245,7 +247,7 @@ def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
 
 def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
     """Decode latency by kind of RPC, by peer, or in the form of REST; it is null if Raft is disabled (row 18)."""
-    if data is None:
+    if data in (None, {"aggregated": None}):
         return Latency(peers={})
     value = _object(data)
     aggregated, peers = value.get("aggregated"), _by_id(value.get("peers"))
@@ -287,9 +289,19 @@ def snapshot_of(data: Any, decoder: PartialDecoder) -> Snapshot:
 
 
 def custom_metrics_of(data: Any, decoder: PartialDecoder) -> CustomMetrics:
-    """Decode metrics, which are a flat map or a table with such a map (row 21)."""
-    table = decoder.read(_table(_object(data)), _METRICS_TABLE)
-    return CustomMetrics(table.metrics, is_complete=_is_table(data) and len(table.metrics) == table.total_metrics)
+    """Decode metrics, which are a flat map or a table with such a map (row 21).
+
+    The guide does not say how a deletion looks. An empty map, which Go writes as null, and a null metric are clear.
+    """
+    if data in (None, {}):
+        return CustomMetrics({}, is_complete=True)
+    value = _object(data)
+    if _is_table(value):
+        table = decoder.read(_table(value), _METRICS_TABLE)
+        return CustomMetrics(table.metrics, is_complete=len(table.metrics) == table.total_metrics)
+    table = decoder.read(_table({name: metric for name, metric in value.items() if metric is not None}), _METRICS_TABLE)
+    removed = (name for name, metric in value.items() if metric is None)
+    return CustomMetrics(table.metrics, removed=tuple(islice(removed, MAX_METRICS)))
 
 
 def error_of(data: Any, decoder: PartialDecoder) -> ServerError:

@@ -47,6 +47,7 @@ from helios_desktop.core.model.timestamps import NS, parse_duration, parse_times
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.apply_message import (
     apply_contacts,
+    apply_latency,
     apply_metrics,
     apply_state_change,
     apply_status,
@@ -63,8 +64,6 @@ _ORDERED: Final[frozenset[type]] = frozenset({Status, StateChange})
 MAX_REMEMBERED_PUSHES: Final = 32
 MAX_DELAY_NS: Final = 30 * NS
 """If a server's clock went back by more than this, it was corrected: no message is delayed that long."""
-NODE_IS_DOWN: Final = "failed to retrieve cluster status"
-"""The `error` message that a gateway sends instead of a status while its node is stopped (guide, "Error")."""
 _FIRST_ERROR_STATUS: Final = 400
 _DOCUMENTED: Final = Capabilities(dialect="documented")
 _NUMBERED: Final = Capabilities(numbers_messages=True, dialect="documented")
@@ -335,7 +334,7 @@ def _apply(
         case Uptime():
             return _apply_uptime(memory, report, body, observation)
         case Latency():
-            report = replace(report, latency=Sourced(body, observation))
+            report = apply_latency(report, body, observation)
             # The status of a Go gateway has them too, with the role and the time that they belong to.
             if body.peers is not None and (memory.status is None or not latency_by_peer(memory.status)):
                 offset_ns = _offset_ns(memory, parse_timestamp(timestamp), observation.received_ns)
@@ -348,7 +347,7 @@ def _apply(
             report = replace(report, snapshot=Sourced(body, observation))
         case CustomMetrics():
             report = apply_metrics(report, body, observation)
-        case ServerError() if report.stopped is None and body.error.strip().lower() == NODE_IS_DOWN:
+        case ServerError(node_stopped=True) if report.stopped is None:
             return replace(memory, has_ended=True), replace(report, stopped=observation)
     return memory, report
 

@@ -12,7 +12,7 @@ from typing import Final
 
 import aiohttp
 
-from helios_desktop.core.model.messages import Body
+from helios_desktop.core.model.messages import Body, Pong
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -25,6 +25,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
+from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -42,7 +43,6 @@ from helios_desktop.core.sources.helios.connection_io import (
     Poll,
     ReadEnded,
     Refresh,
-    ResumeCursor,
     Send,
     SetSubscription,
     SocketClosed,
@@ -52,7 +52,8 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.rest import RestCall, calls_for
+from helios_desktop.core.sources.helios.rest import RestCall, calls_for, token_expiry_s
+from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.source import Endpoint, SessionOptions
 from helios_desktop.core.system.tasks import shielded
@@ -60,6 +61,8 @@ from helios_desktop.core.system.tasks import shielded
 _log = logging.getLogger(__name__)
 
 SEND_TIMEOUT_S: Final = 10.0
+_PLAIN_PROTOCOL: Final = "helios"
+"""Offered first, because some servers, such as `ws` of Node.js, accept the first offer without knowing it."""
 _CAUSES: Final = {
     4401: Cause.LOGIN_EXPIRED,
     4403: Cause.REVOKED,
@@ -81,14 +84,21 @@ class LiveSocket:
 
     opened_ns:   by the session's clock
     has_message: whether a message was received
-    last:        the position of the last accepted message, set when the socket has closed
+    is_relay:    the gateway passes on its observations
+    last_text:   the last accepted message
+    renewal:     opens `successor` with a renewed token; None unless that is under way
+    overlap:     the messages since the last renewal began, which the gateway may have sent on both sockets
     """
 
     epoch: int
     ws: aiohttp.ClientWebSocketResponse
     opened_ns: int
+    is_relay: bool = False
     has_message: bool = False
-    last: ResumeCursor | None = None
+    last_text: str = ""
+    renewal: asyncio.Task[None] | None = None
+    successor: aiohttp.ClientWebSocketResponse | None = None
+    overlap: set[str] = field(default_factory=set)
     closing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def send(self, text: str) -> None:
@@ -105,9 +115,16 @@ class LiveSocket:
     async def close(self) -> None:
         """Close the socket and wait until it is closed, twice `CLOSE_TIMEOUT_S` at most. May be called again."""
         async with self.closing:
-            with contextlib.suppress(aiohttp.ClientError, OSError):
-                async with asyncio.timeout(2 * CLOSE_TIMEOUT_S):
-                    await self.ws.close()
+            await asyncio.gather(*(_close(ws) for ws in (self.ws, self.successor) if ws is not None))
+
+    def is_repeat(self, text: str) -> bool:
+        """Return whether this message has already arrived on the socket that the last renewal replaced."""
+        if self.renewal is not None:
+            self.overlap.add(text)
+        elif text in self.overlap:
+            self.overlap.remove(text)
+            return True
+        return False
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
         """Return why the socket was closed. `last` is the message that ended it."""
@@ -116,6 +133,12 @@ class LiveSocket:
             return Failure(Cause.MESSAGE_TOO_BIG, TOO_BIG)
         code: int = last.data if last.type is aiohttp.WSMsgType.CLOSE else 0
         return Failure(_CAUSES.get(code, Cause.SERVER_CLOSED), close_text(self.ws, last))
+
+
+async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
+    with contextlib.suppress(aiohttp.ClientError, OSError):
+        async with asyncio.timeout(2 * CLOSE_TIMEOUT_S):
+            await ws.close()
 
 
 def close_text(ws: aiohttp.ClientWebSocketResponse, last: aiohttp.WSMessage) -> str:
@@ -152,7 +175,9 @@ class HeliosSession:
         self._on_observation = options.on_observation
         self._on_relayed = options.on_relayed
         self._now_ns = options.now_ns
-        self._create_client = partial(GatewayClient, endpoint, node=options.node, protocols=options.relay_protocols)
+        self._relay_protocols = options.relay_protocols
+        offered = (_PLAIN_PROTOCOL, *options.relay_protocols) if options.relay_protocols else ()
+        self._create_client = partial(GatewayClient, endpoint, node=options.node, protocols=offered)
         self._connection = Connection(
             rng=options.rng,
             topics=options.topics,
@@ -329,6 +354,8 @@ class HeliosSession:
         else:
             _log.info("%s: authentication succeeded", self._name)
             self._add_input(TokenReceived(request.number, token))
+            if token.expires_in is not None or token_expiry_s(token.token) is not None:
+                self._start_renewal()
 
     async def _read_rest(self, read: StartRead, gateway: GatewayClient) -> None:
         try:
@@ -362,18 +389,52 @@ class HeliosSession:
             self._add_input(SocketClosed(epoch, error.failure))
             return
         self._opening = None
-        self._socket = socket = LiveSocket(epoch, ws, self._now_ns())
+        self._socket = socket = LiveSocket(epoch, ws, self._now_ns(), ws.protocol in self._relay_protocols)
         self._add_input(SocketOpened(epoch))
         reason = await self._read_socket(socket, gateway.redactor.data)
+        while await self._switch_to_successor(socket):
+            reason = await self._read_socket(socket, gateway.redactor.data)
         reason = Failure(reason.cause, gateway.redactor.detail(reason.detail))
         await socket.close()
         self._socket = None
-        self._add_input(SocketClosed(epoch, reason, socket.last))
+        self._add_input(SocketClosed(epoch, reason, parse_resume_cursor(socket.last_text)))
+
+    def _start_renewal(self) -> None:
+        """Move to a socket with the new token, because a gateway may close a socket when its token expires.
+
+        A gateway that numbers its messages or relays observations continues where the closed socket ended instead.
+        """
+        socket, running = self._socket, self._running
+        if socket is None or running is None or socket.renewal is not None or self._connection.phase is not Phase.LIVE:
+            return
+        if not socket.is_relay and parse_resume_cursor(socket.last_text) is None:
+            socket.overlap.clear()
+            socket.renewal = running.group.create_task(self._renew(socket, running.gateway))
+
+    async def _renew(self, socket: LiveSocket, gateway: GatewayClient) -> None:
+        """Open the successor. The pong on the old socket then follows all that was sent only there."""
+        try:
+            socket.successor = await gateway.open_socket(self._connection.token, "")
+        except CallError as error:
+            _log.warning("%s: cannot connect with the renewed token (cause: %s)", self._name, error.failure.cause)
+            socket.renewal, socket.overlap = None, set()
+        else:
+            await socket.send(PING_FRAME)
+
+    async def _switch_to_successor(self, socket: LiveSocket) -> bool:
+        """Continue on the renewed socket, unseen by the connection. Return False if there is none."""
+        if socket.renewal is not None:
+            await socket.renewal
+        if socket.successor is None or not self._connection.is_current(socket.epoch):
+            return False
+        old, socket.ws, socket.successor, socket.renewal = socket.ws, socket.successor, None, None
+        self.subscribe(self._connection.topics)
+        await _close(old)
+        return True
 
     async def _read_socket(self, socket: LiveSocket, redact: Callable[[str], str]) -> Failure:
-        """Pass on every frame, without secrets, until the socket closes. Return why it closed."""
+        """Pass on every frame, without secrets, until the socket closes or can be replaced. Return why."""
         burst, burst_ns = 0, 0
-        last_text = ""
         while True:
             message = await socket.ws.receive()
             if message.type is aiohttp.WSMsgType.TEXT:
@@ -381,18 +442,19 @@ class HeliosSession:
             elif message.type is aiohttp.WSMsgType.BINARY:
                 text = redact(message.data.decode("utf-8", "replace"))
             else:
-                socket.last = parse_resume_cursor(last_text)
                 return socket.close_reason(message)
             if not socket.has_message:
                 socket.has_message = True
                 self._add_input(FirstFrame(socket.epoch))
             at_ns = self._now_ns()
-            if self._connection.accept_frame(socket.epoch, at_ns):
-                if socket.ws.protocol:
+            if self._connection.accept_frame(socket.epoch, at_ns) and not socket.is_repeat(text):
+                if socket.is_relay:
                     self._on_relayed(text)
                 else:
                     self._on_observation(Observation(self._name, socket.epoch, at_ns, Kind.FRAME, text))
-                last_text = text
+                socket.last_text = text
+            if socket.successor is not None and type(decode(text).body) is Pong:
+                return Failure(Cause.NONE)
             # `receive` does not yield while frames are buffered, so a fast server would block the event loop.
             burst += 1
             if burst == 1:
@@ -404,7 +466,7 @@ class HeliosSession:
     async def _send(self, socket: LiveSocket, text: str) -> None:
         # A gateway that passes on its observations needs no subscription, and sends a tick every second. Its pongs
         # would keep the connection alive while it observes nothing.
-        if socket.ws.protocol or not self._connection.is_current(socket.epoch):
+        if socket.is_relay or not self._connection.is_current(socket.epoch):
             return
         self._on_observation(Observation(self._name, socket.epoch, self._now_ns(), Kind.SENT, text))
         await socket.send(text)

@@ -422,10 +422,10 @@ def test_reason_without_a_time_has_no_event(reported: dict[str, Any], at_ns: int
     [
         ({"req": COUNTER}, CustomMetrics({"req": Metric("counter", 7)})),
         ({"req": COUNTER, "bad": 5}, CustomMetrics({"req": Metric("counter", 7)})),
-        ({}, CustomMetrics({})),
+        ({}, CustomMetrics({}, is_complete=True)),
         ({"metrics": COUNTER}, CustomMetrics({"metrics": Metric("counter", 7)})),
         (
-            {"metrics": COUNTER, "total_metrics": COUNTER, "bad": None},
+            {"metrics": COUNTER, "total_metrics": COUNTER, "bad": 5},
             CustomMetrics({"metrics": Metric("counter", 7), "total_metrics": Metric("counter", 7)}),
         ),
         ({"metrics": {"value": 1}, "total_metrics": COUNTER}, CustomMetrics({"total_metrics": Metric("counter", 7)})),

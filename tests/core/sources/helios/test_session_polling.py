@@ -133,7 +133,7 @@ async def test_hanging_rest_request_ends_after_its_timeout(monkeypatch: pytest.M
     assert watcher.answers[0].source == RestCall.SNAPSHOT.source
 
 
-async def test_unauthorized_rest_request_renews_the_token_and_keeps_the_websocket() -> None:
+async def test_unauthorized_rest_request_renews_the_token_and_stays_live() -> None:
     gateway = gateway_with(RestCall.LATENCY)
     gateway.rest[RestCall.LATENCY.value] = deque([(401, "Invalid token\n"), (200, BODY)])
     async with served(gateway) as address, watched(address) as (watcher, session):
@@ -142,7 +142,6 @@ async def test_unauthorized_rest_request_renews_the_token_and_keeps_the_websocke
     assert [(seen.status, seen.text) for seen in watcher.answers] == [(401, "Invalid token\n"), (200, BODY)]
     assert gateway.rest_tokens == ["Bearer token-number-1", "Bearer token-number-2"]
     assert gateway.calls.count("POST /api/auth/refresh") == 1
-    assert len(gateway.socket_tokens) == 1
     assert {change.phase for change in watcher.changes[3:]} == {Phase.LIVE}
 
 

@@ -1,0 +1,33 @@
+"""A scene with one gateway that follows the guide."""
+
+from typing import Any
+
+from helios_desktop.core.cluster.series import Series, SeriesKey, Stat
+from tests.core.cluster.scene import Scene
+from tests.guide_server import EXAMPLES
+
+GATEWAY = "gateway:8080"
+
+
+class Guide(Scene):
+    """A scene in which node1 sends the guide's status every 5 s."""
+
+    def __init__(self, **fields: Any) -> None:
+        super().__init__()
+        self.data = EXAMPLES["status"] | fields
+        self.live(GATEWAY)
+        self.run(10)
+
+    def run(self, seconds: int) -> None:
+        """Let time pass, with a write before each status."""
+        for _period in range(seconds // 5):
+            index = self.data["commit_index"] + 1
+            self.data |= {"commit_index": index, "last_applied": index}
+            self.frame(GATEWAY, "status", self.data)
+            self.wait(5)
+
+    def latency(self, rpc: str, stat: Stat) -> Series:
+        """Return a line of a latency graph."""
+        series = self.series.get(SeriesKey("rpc_range", rpc, stat))
+        assert series is not None
+        return series
