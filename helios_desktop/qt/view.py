@@ -39,6 +39,8 @@ class ViewContext(QObject):
     """The theme or the time format has changed."""
     paused = Signal(bool)
     """The view was paused or resumed."""
+    present_requested = Signal()
+    """The user asked for the present, so rows and axes that were scrolled or zoomed follow it again."""
     node_changed = Signal()
     """The user opened or closed a node."""
     subscriptions_requested = Signal()
@@ -87,6 +89,8 @@ class ViewContext(QObject):
         if is_paused != self.is_paused and self._source is not None:
             self._frozen = (self._source.state, self._source.now_ns()) if is_paused else None
             self.paused.emit(is_paused)
+        if not is_paused:
+            self.present_requested.emit()
 
     @property
     def is_paused(self) -> bool:

@@ -87,7 +87,7 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         self._choices = choices
         self._notices = notices
         self._lines = Lines(is_ascii=is_ascii)
-        self._shown: Moment = choices.paused or moments.take()
+        self._present = moments.take()
 
     def compose(self) -> ComposeResult:
         """Yield the only widget."""
@@ -123,14 +123,17 @@ class TerminalView(App[StopReason], inherit_bindings=False):
         self.error = self.error or error
         self.panic()
 
+    @property
+    def _shown(self) -> Moment:
+        return self._choices.paused or self._present
+
     def repaint(self) -> None:
-        """Show the present, unless the view is paused."""
-        present = self._moments.take()  # also while paused, or the log could drop an incident meanwhile
-        self._shown = self._choices.paused or present
+        """Show the present. While the view is paused, only its first line does."""
+        self._present = self._moments.take()
         self._draw(*self.size)
 
     def _draw(self, width: int, height: int) -> None:
-        self._lines.show(page(self._shown, self._choices, self._notices, width, height))
+        self._lines.show(page(self._present, self._choices, self._notices, width, height))
 
     def action_move(self, rows: int) -> None:
         """Move the selection, or scroll."""

@@ -107,10 +107,14 @@ def next_fault(moment: Moment, choices: Choices) -> tuple[str, dict[str, str]] |
     return None if leader is None else ("Stop the leader", {"fault": "stop", "node": leader})
 
 
-def page(moment: Moment, choices: Choices, notices: Sequence[str], width: int, height: int) -> list[Content]:
+def page(present: Moment, choices: Choices, notices: Sequence[str], width: int, height: int) -> list[Content]:
     """Return at most `height` lines. `choices.scroll` is limited to what there is to scroll."""
-    inner = width - cells.BOX_MARGIN
+    moment, inner = choices.paused or present, width - cells.BOX_MARGIN
     top = _headline(moment, width, is_paused=choices.paused is not None, is_tall=height >= _TALL)
+    if choices.paused is not None:
+        _symbol, colour, _quiet, band = _BANDS[present.health.level]
+        now = line((f"  Now: {present.names.shorten(present.health.headline)}", f"{STRONG} {colour}"))
+        top.insert(0, left(now, width).stylize_before(band))
     for notice in (*notices[:_MAX_NOTICES], *filter(None, [moment.health.blind_spot])):
         # The sentence about an outage at the start begins like the headline's detail.
         text = moment.names.shorten(notice.removeprefix(f"{moment.health.detail} "))
@@ -151,7 +155,7 @@ def page(moment: Moment, choices: Choices, notices: Sequence[str], width: int, h
 def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> list[Content]:
     health = moment.health if moment.first_ns is None else _whole_recording(moment)
     symbol, colour, quiet, band = _BANDS[health.level]
-    symbol = symbol if moment.first_ns is None else "●"
+    symbol = symbol if moment.first_ns is None and not health.is_partial else "●"
     since_ns = headline_since_ns(moment.state, health) if health.level in (Health.DEGRADED, Health.CRITICAL) else None
     age = "" if since_ns is None or moment.now_ns - since_ns < NS else f"  {length_text(since_ns, moment.now_ns)}"
     title = line((f"{symbol} {moment.names.shorten(health.headline)}", f"{STRONG} {colour}"), (age, quiet))
@@ -203,7 +207,7 @@ def _graphs(moment: Moment, choices: Choices, width: int, room: int) -> list[Con
     absence = "Logs contain no measurements" if moment.state.has_hindsight else "No member metrics"
     graphs = member_graphs(moment, range_s) or [MemberGraph(absence, "", {})]
     graph = graphs[choices.graph % len(graphs)]
-    count, fixed = sum(one.id in graph.series for one in moment.members) + 1, FIXED_ROWS + 2
+    count, fixed = len(graph.names(moment)) + 1, FIXED_ROWS + 2
     rows_each = max(1, min(_MAX_ROWS_PER_GRAPH, (room - fixed - 2 * _MIN_LIST_HEIGHT) // max(count, 4)))
     height = max(FIXED_ROWS + 2, min(FIXED_ROWS + count * rows_each, room - _MIN_LIST_HEIGHT - 2))
     rows = graph_rows(moment, graph, range_s, width - cells.BOX_MARGIN, height)
@@ -215,7 +219,7 @@ def _incidents(moment: Moment, choices: Choices, width: int, height: int) -> lis
     first = max(0, selected - height + 3)
     present = (
         "The health is unknown. Enter shows why."
-        if moment.health.level is Health.UNKNOWN
+        if moment.health.level is Health.UNKNOWN and not moment.health.is_partial
         else "No incidents seen so far."
     )
     present = present if moment.first_ns is None else "No incidents."

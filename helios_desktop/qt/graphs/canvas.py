@@ -312,7 +312,7 @@ class GraphCanvas(QWidget):
         self.scale = TimeScale(round(start_s * NS), round(end_s * NS), width)
         periods = self._history.known(view, source, self.scale)
         keys: set[SeriesKey] = {key for period in periods for key in period.series.keys()}  # noqa: SIM118 - no mapping
-        self.selection.update_source(keys)
+        self.selection.update_source(keys, view.state)
         # The leader reports about its followers. If it has no data about the node, the cluster's graphs say more.
         has_graphs = any(key.kind in ("lag", "peer") and key.name == view.node for key in keys)
         self._follower = view.node if has_graphs and view.node != view.health.leader and focus is None else None

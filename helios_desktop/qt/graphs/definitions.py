@@ -9,6 +9,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG, SLOW_MS
 from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import (
+    RANGE_STATS,
     ROUND_TRIP_VALID_S,
     Sampled,
     SeriesKey,
@@ -16,8 +17,10 @@ from helios_desktop.core.cluster.series import (
     Stat,
     catch_up_s,
     is_heartbeat,
+    range_rpcs,
 )
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (
     age_text,
     amount_text,
@@ -49,6 +52,8 @@ OTHER_RPCS: Final = "other_rpcs"
 ROUND_TRIP: Final = "round_trip"
 WAL_FSYNC: Final = "wal_fsync"
 """The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
+RPC_RANGE: Final = "latency:"
+"""The keys of the latency graphs of a server without percentiles begin with this, and end with the kind of RPC."""
 METRIC: Final = "metric:"
 """The keys of custom metrics begin with this."""
 
@@ -241,20 +246,47 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     ]
 
 
-def metric_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
-    """Return a graph per custom metric."""
+def range_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
+    """Return a graph per kind of RPC whose latency comes without percentiles, AppendEntries first."""
+    return [
+        GraphDefinition(
+            f"{RPC_RANGE}{rpc}",
+            "Latency" if number == 0 and is_heartbeat(rpc) else f"Latency of {rpc}",
+            LATENCIES,
+            partial(_range_lines, rpc),
+            latency_absence,
+            f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover.",
+            caption=f"{rpc}, as the gateway sends it",
+            highest="average",
+            topic=Topic.LATENCY,
+        )
+        for number, rpc in enumerate(range_rpcs(keys))
+    ]
+
+
+def _range_lines(rpc: str, _keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+    return [GraphLine(stat, SeriesKey("rpc_range", rpc, stat), is_member=False) for stat in RANGE_STATS]
+
+
+def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:
+    """Return a graph per custom metric, explained by its `help`."""
+    reports = (observer.report.metrics for observer in state.observers.values())
+    metrics = {name: metric for report in reports if report for name, metric in report.value.metrics.items()}
+    return [
+        _metric(kind, name, one_line(metrics[name].help) if name in metrics else "")
+        for kind, name in dict.fromkeys((key.kind, key.name) for key in _keys(keys, "counter", "gauge"))
+    ]
+
+
+def _metric(kind: SeriesKind, name: str, help_text: str) -> GraphDefinition:
     # The kind is part of the key, so that it is the same in every cluster.
-    found = {f"{METRIC}{key.kind}:{key.name}": key for key in _keys(keys, "counter", "gauge")}
-    return [_metric(name, key.kind, key.name) for name, key in found.items()]
-
-
-def _metric(key: str, kind: SeriesKind, name: str) -> GraphDefinition:
-    lines = partial(_by_observer, kind, name)
-    if kind == "gauge":
-        return GraphDefinition(key, name, COUNTS, lines, metric_absence, topic=Topic.CUSTOM_METRICS)
-    explanation = "Shown as its increase per second. For a histogram, gateways send only the number of observations."
-    caption = "Increase of the count per second"
-    return GraphDefinition(key, name, RATES, lines, metric_absence, explanation, caption, topic=Topic.CUSTOM_METRICS)
+    key, lines = f"{METRIC}{kind}:{name}", partial(_by_observer, kind, name)
+    quantity, explanation, caption = COUNTS, help_text, help_text
+    if kind == "counter":
+        how = "Shown as its increase per second. For a histogram, gateways send only the number of observations."
+        quantity, explanation = RATES, f"{help_text}\n{how}".strip()
+        caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
+    return GraphDefinition(key, name, quantity, lines, metric_absence, explanation, caption, topic=Topic.CUSTOM_METRICS)
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:

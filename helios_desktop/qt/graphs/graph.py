@@ -147,6 +147,11 @@ class GraphRow:
         self.read(data.pointed_ns)
 
     @property
+    def _read_lines(self) -> list[ShownLine]:
+        """The lines whose values can be in the gutter."""
+        return [shown for shown in self.lines if not shown.line.key.is_bound]
+
+    @property
     def is_off(self) -> bool:
         """Whether its topic is turned off at the end of the time range."""
         return any(one.since_ns / NS <= self.data.end_s <= (one.until_ns or math.inf) / NS for one in self.off)
@@ -215,11 +220,15 @@ class GraphRow:
         if self.definition.key == COMMIT_RATE and data.stopped and not data.studied:
             return GraphReading(text(0.0), data.stopped, is_critical=True)
         if reading := self._highest(data.end_s):
-            leader = data.state.nodes.get(data.state.health.leader or "")
-            if self.definition.key == COMMIT_RATE and leader is not None and leader.commit_index is not None:
-                return reading._replace(detail=f"index {count_text(leader.commit_index)}")
+            indices = [
+                node.commit_index for node in data.state.nodes.values() if node.commit_index and not node.is_stale
+            ]
+            if self.definition.key == COMMIT_RATE and indices:
+                return reading._replace(detail=f"index {count_text(max(indices))}")
             return reading
-        old = max((one for one in self.lines if one.last[0] <= data.end_s), key=lambda one: one.last, default=None)
+        old = max(
+            (one for one in self._read_lines if one.last[0] <= data.end_s), key=lambda one: one.last, default=None
+        )
         if old is None:
             return GraphReading(detail="no data" if self.lines else "")
         age = age_text(data.now_ns - round(old.last[0] * NS))
@@ -227,9 +236,11 @@ class GraphRow:
 
     def _highest(self, at_s: float) -> GraphReading | None:
         """Return the reading of the highest of the `current` values."""
-        if not self.current:
+        names = [shown.line.name for shown in self._read_lines if shown.line.name in self.current]
+        if not names:
             return None
-        name, value = max(self.current.items(), key=lambda item: item[1])
+        name = max(names, key=self.current.__getitem__)
+        value = self.current[name]
         detail = ""
         if len(self.lines) > 1:
             samples = next(one.samples for one in self.lines if one.line.name == name)
@@ -245,7 +256,7 @@ class GraphRow:
         sign, text = -1 if self.definition.is_low_bad else 1, self.definition.value_text
         found: list[tuple[float, float, str, float]] = []
         unseen_s = 0.0
-        for one in self.lines:
+        for one in self._read_lines:
             times_s, values, _breaks_s = one.visible
             is_within = (times_s >= since_s) & (times_s <= until_s + SUMMED_UP_S)
             if is_within.any():

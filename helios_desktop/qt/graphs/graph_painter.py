@@ -115,7 +115,7 @@ class GraphPainter:
         theme = self._look.theme
         member = self._look.colours.get(one.line.name) if one.line.is_member else None
         if member is None:
-            return theme.text, Qt.PenStyle.SolidLine
+            return theme.text_tertiary if one.line.key.is_bound else theme.text, Qt.PenStyle.SolidLine
         return QColor(member.dark if theme.name == "dark" else member.light), _PEN_STYLES[member.stroke]
 
     def _to_pixels(self, points: Polyline) -> Polyline:

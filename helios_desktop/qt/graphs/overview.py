@@ -42,7 +42,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     is_rare = math.isinf(valid_s)  # it has a value only when something happens
     is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
     latest: list[tuple[float, str]] = []
-    for line in definition.lines(keys, data.state):
+    for line in (line for line in definition.lines(keys, data.state) if not line.key.is_bound):
         samples = joined(
             [
                 part_of(series, max(since_s - valid_s, period.since_ns / NS), min(now_s, period.until_ns / NS) + 1e-3)

@@ -31,8 +31,6 @@ class GraphsPanel(GraphCanvas):
 
     event_activated = Signal(object)
     """The user clicked something that began with this event: its number in the log."""
-    pause_requested = Signal()
-    """The user selected a time range, so the window should pause."""
     pointed = Signal(object)
     """The pointer is at this time, in epoch nanoseconds; None when it left."""
     range_selected = Signal(object)
@@ -48,7 +46,8 @@ class GraphsPanel(GraphCanvas):
         self.setMouseTracking(True)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self.plot_added.connect(self._overlay.raise_)
-        view.paused.connect(self._pause)
+        view.paused.connect(self.redraw)
+        view.present_requested.connect(self.range.reset)
         self.range.changed.connect(self._range_changed)
 
     def point(self, at_ns: int | None) -> None:
@@ -62,15 +61,8 @@ class GraphsPanel(GraphCanvas):
         self.point(at_ns)
         self.pointed.emit(at_ns)
 
-    def _pause(self, is_paused: bool) -> None:
-        if not is_paused:
-            self.range.reset()
-        self.redraw()
-
     def _range_changed(self) -> None:
         self._point_at(None)
-        if self.range.selected is not None and not self.view.is_paused and not self.view.is_replay:
-            self.pause_requested.emit()
         self.redraw()
         self._settled.start()
 

@@ -9,14 +9,13 @@ from PySide6.QtCore import (
     QSettings,
 )
 
-from helios_desktop.core.cluster.rules import GRAPHS
 from helios_desktop.core.cluster.series import SeriesKey, is_heartbeat
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,
     LAG,
     LATENCY,
     MEDIAN_LATENCY,
-    METRIC,
     OTHER_RPCS,
     ROUND_TRIP,
     TERM,
@@ -24,6 +23,7 @@ from helios_desktop.qt.graphs.definitions import (
     GraphDefinition,
     measured_graphs,
     metric_graphs,
+    range_graphs,
 )
 from helios_desktop.qt.graphs.graph import GraphRow
 
@@ -47,11 +47,11 @@ class GraphSelection:
             self._choice = msgspec.json.decode(str(settings.value(_SETTING, "{}")), type=GraphChoice)
         except msgspec.MsgspecError:  # people can edit the file
             self._choice = GraphChoice()
-        self.graphs: dict[str, GraphRow] = {}
+        self.graphs = {definition.key: GraphRow(definition) for definition in definitions}
+        self._standard = frozenset(self.graphs)
         self.latency = LATENCY
         """The key of the latency that decides how long a write takes: of the leader's RPCs, or of the disks."""
         self._missing = frozenset({ROUND_TRIP, OTHER_RPCS})
-        self._add(definitions)
 
     @property
     def titles(self) -> dict[str, str]:
@@ -60,36 +60,39 @@ class GraphSelection:
 
     def available(self, keys: Iterable[str]) -> list[str]:
         """Return those of these graphs that the source has; if it has none, its latency and the commits."""
-        found = dict.fromkeys(ROUND_TRIP if key == LATENCY and key in self._missing else key for key in keys)
+        between_members = ROUND_TRIP if self.latency == WAL_FSYNC else self.latency
+        found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)
         return [key for key in found if key in self.titles] or [self.latency, COMMIT_RATE]
 
     def shown(self, default_count: int) -> list[str]:
         """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
-        known = [key for key in self._choice.shown if key in self.titles]
+        # The latency that was chosen for one cluster stands for whichever this one has.
+        chosen = dict.fromkeys(self.latency if key == LATENCY else key for key in self._choice.shown)
+        known = [key for key in chosen if key in self.titles]
         return known or [self.latency, *_DEFAULT][:default_count]
 
     def show(self, keys: Sequence[str]) -> None:
         """Show these graphs."""
         # Those of metrics that this cluster does not have stay selected for other clusters.
-        others = [key for key in self._choice.shown if key not in self.titles]
-        self._choice = GraphChoice((*keys, *others))
+        others = [key for key in self._choice.shown if key not in self.titles and key != LATENCY]
+        self._choice = GraphChoice((*(LATENCY if key == self.latency else key for key in keys), *others))
         self._settings.setValue(_SETTING, msgspec.json.encode(self._choice).decode())
 
-    def update_source(self, keys: Collection[SeriesKey]) -> None:
+    def update_source(self, keys: Collection[SeriesKey], state: ClusterState) -> None:
         """Offer the graphs that only some sources have, if they are among these series."""
-        found = [*measured_graphs(keys), *metric_graphs(keys)]
-        known = {definition.key for definition in found}
-        # A source that measures the disks of the members does not measure the RPCs between them.
-        has_rpcs = WAL_FSYNC not in known or any(key.kind in ("rpc", "peer") for key in keys)
-        self._missing = frozenset({ROUND_TRIP} if has_rpcs else {LATENCY, MEDIAN_LATENCY})
+        ranges = range_graphs(keys)
+        found = {graph.key: graph for graph in (*ranges, *measured_graphs(keys), *metric_graphs(keys, state))}
+        self.latency, self._missing = LATENCY, frozenset({ROUND_TRIP})
+        if not any(key.kind in ("rpc", "peer") for key in keys):
+            # A source that measures the disks of the members does not measure the RPCs between them.
+            if WAL_FSYNC in found:
+                self.latency, self._missing = WAL_FSYNC, frozenset({LATENCY, MEDIAN_LATENCY})
+            elif ranges:
+                self.latency, self._missing = ranges[0].key, frozenset({LATENCY, MEDIAN_LATENCY, ROUND_TRIP})
         if not any(key.rpc or (key.kind == "rpc" and not is_heartbeat(key.name)) for key in keys):
             self._missing |= {OTHER_RPCS}
-        self.latency = LATENCY if has_rpcs else WAL_FSYNC
-        for key in [key for key in self.graphs if (key.startswith(METRIC) or key in GRAPHS) and key not in known]:
-            graph = self.graphs.pop(key)
-            if graph.plot is not None:
-                graph.plot.deleteLater()
-        self._add(definition for definition in found if definition.key not in self.graphs)
-
-    def _add(self, definitions: Iterable[GraphDefinition]) -> None:
-        self.graphs |= {definition.key: GraphRow(definition) for definition in definitions}
+        for key in self.graphs.keys() - self._standard - found.keys():
+            if (plot := self.graphs.pop(key).plot) is not None:
+                plot.deleteLater()
+        for key, definition in found.items():
+            self.graphs.setdefault(key, GraphRow(definition)).definition = definition

@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable, Iterator
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 from typing import Final
 
 from PySide6.QtGui import QGuiApplication
@@ -11,15 +12,18 @@ from PySide6.QtGui import QGuiApplication
 from helios_desktop.core.cluster.advice import node_steps
 from helios_desktop.core.cluster.health import MemberHealth
 from helios_desktop.core.cluster.replication import LinkHealth, find_links
+from helios_desktop.core.cluster.series import MAX_METRICS
 from helios_desktop.core.cluster.space import forecast_text
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     TimeStyle,
     age_text,
     amount_text,
+    count_text,
     date_time_text,
     latency_text,
     plain_numbers,
@@ -99,6 +103,7 @@ class NodeDetails(DetailsPage):
         # Commands, addresses and raw messages keep the full names.
         shorten = view.names.shorten
         advice = [step._replace(what=shorten(step.what), why=shorten(step.why)) for step in advice]
+        own = self._report(node)
         names_px = max(measure_text(view.names.of(name)) for name in state.nodes) + 16
         return "".join(
             (
@@ -109,6 +114,8 @@ class NodeDetails(DetailsPage):
                     section(f"Reports about {node.id}", lines(list(self._reports(node)), max(80, round(names_px))))
                 ),
                 shorten(self._comparison(node)),
+                section("Latency of its RPCs", lines(list(_latencies(own)), 120)),
+                section("Custom metrics", lines(list(_metrics(own)), 120)),
                 shorten(section("Connection from this machine", "" if state.has_hindsight else self._connection(node))),
                 section("Addresses", self._addresses(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
@@ -117,6 +124,11 @@ class NodeDetails(DetailsPage):
         )
 
     # Reports
+
+    def _report(self, node: NodeState) -> MemberReport:
+        """Return what the node's own server has reported."""
+        observer = observers_by_node(self._view.state.observers.values()).get(node.id)
+        return MemberReport() if observer is None else observer.report
 
     def _reports(self, node: NodeState) -> Iterator[DetailLine]:
         """Yield what each node reports about this one."""
@@ -140,6 +152,8 @@ class NodeDetails(DetailsPage):
                 if link.index is not None:
                     details.append(f"Its log matches up to {amount_text(link.index)}.")
                 yield DetailLine(name, strong, " ".join(details), short_time(link.reported_ns, now_ns, view.times))
+            elif gateway.report.status is not None and gateway.report.status.value.leader == node.id:
+                yield DetailLine(name, "Leader.", f"{name} follows it.")
             else:
                 yield DetailLine(name, "", "Nothing: only a leader reports on other nodes.")
 
@@ -222,9 +236,7 @@ class NodeDetails(DetailsPage):
         if leader is not None and leader is not node:
             nodes.append(leader)
         rows = [(name, *(value(one) for one in nodes)) for name, value in self._values()]
-        if self._has_own_servers:
-            # They do not report all of these values.
-            rows = [row for row in rows if set(row[1:]) != {UNKNOWN}]
+        rows = [row for row in rows if set(row[1:]) != {UNKNOWN}]  # no server reports all of these values
         old = [column for column, one in enumerate(nodes, 1) if one.is_stale]
         heads = [one.id + self._stale_age(one) for one in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
@@ -250,6 +262,8 @@ class NodeDetails(DetailsPage):
             ("Round trip, p50", unless_off(Topic.LATENCY, lambda node: latency_text(_median(node)))),
             ("Round trip, p99", unless_off(Topic.LATENCY, _p99)),
             ("Uptime", unless_off(Topic.UPTIME, self._uptime)),
+            ("Total uptime", unless_off(Topic.UPTIME, lambda node: _total_uptime(self._report(node)))),
+            ("Sessions", unless_off(Topic.UPTIME, lambda node: _sessions(self._report(node)))),
             ("Snapshot at", unless_off(Topic.SNAPSHOT, self._snapshot)),
             *self._storage_values(),
         )
@@ -290,9 +304,10 @@ class NodeDetails(DetailsPage):
     def _snapshot(self, node: NodeState) -> str:
         if node.snapshot is None or node.snapshot.value.index is None:
             return UNKNOWN if node.snapshot is None else "none"
-        size = node.snapshot.value.size_bytes
-        index = amount_text(node.snapshot.value.index)
-        return index if size is None else f"{index} ({size_text(size)})"
+        snapshot = node.snapshot.value
+        term = "" if snapshot.term is None else f"term {snapshot.term}"
+        more = ", ".join(filter(None, (term, "" if snapshot.size_bytes is None else size_text(snapshot.size_bytes))))
+        return amount_text(snapshot.index) + (f" ({more})" if more else "")
 
 
 def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
@@ -324,6 +339,29 @@ def _own_report(gateway: ObserverState) -> tuple[str, str]:
     if leader := report.status.value.leader:
         return strong, f"It follows {leader}."
     return strong, "It does not know of a leader." if report.status.value.has_leader is False else ""
+
+
+def _total_uptime(report: MemberReport) -> str:
+    total_ns = None if report.uptime is None else report.uptime.value.total_ns
+    return UNKNOWN if total_ns is None else age_text(total_ns)
+
+
+def _sessions(report: MemberReport) -> str:
+    return amount_text(None if report.uptime is None else report.uptime.value.total_sessions)
+
+
+def _latencies(report: MemberReport) -> Iterator[DetailLine]:
+    """Yield the last latency that the node has reported for each kind of RPC."""
+    by_rpc = {} if report.latency is None else report.latency.value.aggregated or {}
+    for rpc, stats in by_rpc.items():
+        if stats.count:
+            yield DetailLine(rpc, "", f"{stats.summary()}; {count_text(stats.count, 'RPC')}")
+
+
+def _metrics(report: MemberReport) -> Iterator[DetailLine]:
+    metrics = {} if report.metrics is None else report.metrics.value.metrics
+    for name, metric in islice(metrics.items(), MAX_METRICS):
+        yield DetailLine(one_line(name), amount_text(metric.value), one_line(f"({metric.type}) {metric.help}"))
 
 
 def _p99(node: NodeState) -> str:

@@ -38,8 +38,6 @@ class EventPage(QWidget):
     """The user selected an event: its number, which has 64 bits."""
     inspect_requested = Signal(object)
     """The user pressed Enter on an event."""
-    moved = Signal()
-    """The user scrolled away or selected a row, so the view should pause."""
     live_requested = Signal()
     pointed = Signal(object)
     """The time under the pointer, in nanoseconds since the epoch; None if there is none."""
@@ -100,6 +98,11 @@ class EventPage(QWidget):
             if was_elsewhere:
                 self.show_filter(self.feed.event_filter)
         self._add_new_events()
+
+    def _hold(self) -> None:
+        """Keep the rows in place. The rest of the window still shows the present."""
+        if not self._view.is_replay:
+            self.pause(True)
 
     def set_instant(self, at_ns: int | None) -> None:
         """Mark the time that a replay shows, and follow it until the user scrolls away."""
@@ -209,15 +212,15 @@ class EventPage(QWidget):
         is_leaving = self._follows and (feed.reads_all or not is_at_end)
         if is_leaving:
             self._follows = False
-        elif is_at_end and feed.paused_end is None and not feed.reads_all:
-            self._follows = True
+        elif is_at_end and not (self._view.is_paused or feed.reads_all):
+            self.pause(False)
         first, last = self.table.rows_in_view
         if first < _NEAR_EDGE:
             feed.load_older()
         if last >= len(self.model.rows) - _NEAR_EDGE:
             feed.load_newer()
         if is_leaving:
-            self.moved.emit()
+            self._hold()
         self._update_status()
 
     def _show_instant(self) -> None:
@@ -282,7 +285,7 @@ class EventPage(QWidget):
     def _activate(self, number: int) -> None:
         self.selected = number
         self._follows = False
-        self.moved.emit()
+        self._hold()
         self.event_activated.emit(number)
         self._update_status()
 
@@ -344,7 +347,7 @@ class EventPage(QWidget):
         if feed.worker is None and missing < log.first:
             return f"The selected event was dropped: only the latest {count_text(log.end - log.first)} stay in memory."
         if not feed.reads_all and missing >= log.end - feed.unseen:
-            return "The selected event is newer than the paused view."
+            return "The selected event is newer than these rows."
         return "The selected event is hidden by the filter." if feed.covers(missing) else ""
 
     # Qt

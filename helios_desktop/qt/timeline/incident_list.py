@@ -5,8 +5,9 @@ from contextlib import contextmanager
 
 from PySide6.QtCore import QModelIndex, QPoint, QRect, Qt, Signal
 from PySide6.QtGui import QFocusEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
-from PySide6.QtWidgets import QAbstractItemView, QFrame, QTreeView
+from PySide6.QtWidgets import QAbstractItemView, QFrame, QPushButton, QTreeView
 
+from helios_desktop.core.model.formatting import count_text
 from helios_desktop.qt.style.measures import OUTDENT, measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.timeline.event_table import PaintHistory
@@ -23,8 +24,6 @@ class IncidentList(QTreeView):
     """The user selected a row: the number of its event, which has 64 bits."""
     inspect_requested = Signal(object)
     """The user pressed Enter on a row."""
-    moved = Signal()
-    """The user scrolled or selected a row, so the view should pause."""
 
     def __init__(self, view: ViewContext, model: IncidentModel) -> None:
         super().__init__()
@@ -55,8 +54,22 @@ class IncidentList(QTreeView):
         model.layoutChanged.connect(self._expand_newest)
         model.layoutChanged.connect(self._select_shown)
         view.incident_changed.connect(self._show_incident)
-        # Only the user triggers actions; the value also changes with the rows.
-        self.verticalScrollBar().actionTriggered.connect(lambda _action: self.moved.emit())
+        self.newer = QPushButton(self)
+        """Leads to the rows that arrived while the user had scrolled down."""
+        self.newer.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self.newer.hide()
+
+    @property
+    def is_scrolled(self) -> bool:
+        """Whether the newest row is out of view. The rows must stay in place then."""
+        return self.verticalScrollBar().value() > 0
+
+    def show_unseen(self, count: int) -> None:
+        """Offer the rows that have arrived, if there are any."""
+        self.newer.setText(f"+{count_text(count)} new")
+        self.newer.adjustSize()
+        self.newer.move((self.width() - self.newer.width()) // 2, 0)
+        self.newer.setVisible(count > 0)
 
     def select(self, number: int) -> bool:
         """Select this event without a signal, or the row to which it belongs. Returns whether there is one."""
@@ -144,13 +157,11 @@ class IncidentList(QTreeView):
         """Report what the user selected."""
         super().currentChanged(current, previous)
         number = self._incidents.number_at(current)
-        if not self._is_silent and current.isValid():
-            self.moved.emit()
-            if number is not None:
-                self.event_activated.emit(number)
+        if not self._is_silent and number is not None:
+            self.event_activated.emit(number)
 
     def focusInEvent(self, event: QFocusEvent) -> None:
-        """Let Qt make the first row the current one, which is no selection by the user and must not pause the view."""
+        """Let Qt make the first row the current one, which is no selection by the user."""
         with self._silently():
             super().focusInEvent(event)
 

@@ -16,6 +16,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.formatting import count_text, row_time_text
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident_list import BEGIN_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.qt.event_rows import EventRowCache, JournalWorker, OpenFile, Priority
@@ -116,6 +117,11 @@ class IncidentModel(QAbstractItemModel):
     def known(self) -> list[Incident]:
         """Return the incidents, also those that the filter hides."""
         return [one.incident for one in self._periods if one.incident is not None]
+
+    def count_unseen(self) -> int:
+        """Return how many incidents and changes have arrived since the last `refresh`."""
+        types = (CHANGE_TYPES if self._has_changes else frozenset()) | BEGIN_TYPES
+        return len(self._log.select(EventFilter(types=types), max(self._seen[0], self._log.first)))
 
     def close(self) -> None:
         """Close the journal."""

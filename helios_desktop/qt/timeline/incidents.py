@@ -93,7 +93,8 @@ class Entry:
         """Return the period in which changes of this kind belong to this row; None if they never do."""
         if self.span_ns is None or kind.type in _ROUTINE_TYPES:
             return None
-        is_own = not self.nodes or kind.node in self.nodes
+        # An error that is not about a member of the incident has its own row.
+        is_own = kind.node in self.nodes or (not self.nodes and kind.type != "error")
         return self.span_ns if is_own or kind.type in ELECTION_TYPES else None
 
 

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from pathlib import Path
 
-from PySide6.QtCore import QPoint, Qt, Signal
+from PySide6.QtCore import QPoint, Qt, QTimer, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
 
@@ -31,8 +31,6 @@ class TimelinePanel(QWidget):
     """The user selected an event: its number, which has 64 bits."""
     inspect_requested = Signal(object)
     """The user pressed Enter on an event, which the inspector should show."""
-    pause_requested = Signal()
-    """The user scrolled away or selected a row, so the window should pause."""
     live_requested = Signal()
     """The user wants to see the newest events."""
     pointed = Signal(object)
@@ -118,8 +116,11 @@ class TimelinePanel(QWidget):
         """Show what arrived."""
         if not self.isVisible():
             return
-        if not self._view.is_paused or self._view.is_past_incident:
+        view = self._view
+        is_held = view.is_paused or (self.incident_list.is_scrolled and not view.is_replay)
+        if not is_held or view.is_past_incident:
             self.incidents.refresh()
+        self.incident_list.show_unseen(self.incidents.count_unseen() if is_held else 0)
         self.events.refresh()
         self._update_status()
 
@@ -232,10 +233,20 @@ class TimelinePanel(QWidget):
             else ""
         )
 
-    def _pause(self, is_paused: bool) -> None:
-        self.events.pause(is_paused)
-        if not is_paused:
-            self.incidents.refresh()
+    def _follow_present(self) -> None:
+        self.events.pause(False)
+        self.incident_list.scrollToTop()
+        self.incidents.refresh()
+
+    def _show_newest(self) -> None:
+        if self._view.is_paused:
+            self.live_requested.emit()
+        else:
+            self._follow_present()
+
+    def _scrolled(self, value: int) -> None:
+        if not value:
+            QTimer.singleShot(0, self, self.refresh)  # the value also changes while the rows are laid out
 
     def _show_menu(self, row: int, at: QPoint) -> None:
         menu = self.event_menu(row)
@@ -278,17 +289,15 @@ class TimelinePanel(QWidget):
         events.changed.connect(self._update_status)
         self.incidents.layoutChanged.connect(self._update_status)
         events.feed.failed.connect(lambda sentence: header.show_message(sentence, is_error=True))
-        events.live_requested.connect(self.live_requested)
+        events.live_requested.connect(self._show_newest)
+        incidents.newer.clicked.connect(self._show_newest)
+        incidents.verticalScrollBar().valueChanged.connect(self._scrolled)
         events.pointed.connect(self.pointed)
         events.table.menu_requested.connect(self._show_menu)
         events.table.copy_requested.connect(self._copier.text)
         for part in (events, incidents):
             part.event_activated.connect(self.event_activated)
             part.inspect_requested.connect(self.inspect_requested)
-            part.moved.connect(self._moved)
-        self._view.paused.connect(self._pause)
+        self._view.paused.connect(events.pause)
+        self._view.present_requested.connect(self._follow_present)
         self._view.appearance_changed.connect(incidents.viewport().update)
-
-    def _moved(self) -> None:
-        if not self._view.is_paused:
-            self.pause_requested.emit()

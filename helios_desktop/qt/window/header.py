@@ -46,6 +46,7 @@ _LEAST_TEXT_PX: Final = 100
 _DATE_FROM_PX: Final = 1_100
 _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
+_WRONG: Final = (Health.DEGRADED, Health.CRITICAL)
 _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 """Their duration reads "Healthy for 5 m"."""
 
@@ -81,8 +82,9 @@ class Header(QWidget):
         self._demo_buttons: tuple[FlatButton, ...] = ()
         self._is_demo = False
         self.time = FlatButton()
-        """Shows the time of a replay."""
+        """Shows the time of a pause or a replay."""
         self.live = FlatButton()
+        """Shows the connections; while the past is shown, the health of the live cluster."""
         self.range = FlatButton(opens=True)
         self.pause = FlatButton()
         self.bell = AlertBell(view)
@@ -145,6 +147,13 @@ class Header(QWidget):
         return None if opened_recording(self._view.source, self._view.live) else self._view.live
 
     @property
+    def _present(self) -> ClusterHealth | None:
+        """The health of the live cluster while the user looks at its past; otherwise None."""
+        view = self._view
+        live = self._own_live if self._is_past else view.source if view.is_paused else None
+        return None if live is None else assess(live.state, live.now_ns())
+
+    @property
     def _close_text(self) -> str:
         return "Close logs" if self._view.state.has_hindsight else "Close recording"
 
@@ -158,10 +167,11 @@ class Header(QWidget):
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
         headline = Headline("", "", "") if view.is_past_incident else headline_of(view.state, health, problem, now_ns)
-        if view.is_paused and not self._is_past:  # scrolling pauses too, and an old verdict must not look current
+        if view.is_paused and not self._is_past:  # an old verdict must not look current
             headline = headline._replace(duration=f"at {time_text(now_ns, view.times)}, paused")
-        if (health.level, self._is_past) != (self._level, self._has_replay_bar):
-            self._level, self._has_replay_bar = health.level, self._is_past
+        level = Health.HEALTHY if health.is_partial else health.level  # a single gateway is no reason for alarm
+        if (level, self._is_past) != (self._level, self._has_replay_bar):
+            self._level, self._has_replay_bar = level, self._is_past
             self.update()
         if headline != self.headline:
             self.headline = headline
@@ -186,7 +196,7 @@ class Header(QWidget):
         self.insecure.show_text(
             warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
         )
-        self.time.setVisible(self._is_past)
+        self.time.setVisible(self._is_past or view.is_paused)
         # With an incident, it is above the lanes.
         self.domain.show_line(view.names.label if is_wide and view.story is None else "")
         self.pause.setAccessibleName("" if self._is_past or view.is_paused else "Pause the view")
@@ -197,14 +207,11 @@ class Header(QWidget):
             # In a small window, the health of the live cluster needs the room of the date.
             has_date = self.width() >= _DATE_FROM_PX
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
-            live = self._own_live
-            now = "" if live is None else assess(live.state, live.now_ns()).headline
-            self.live.show_parts(f"Live: {view.names.shorten(now)}" if now else "", "")
-            self.pause.show_parts(self._close_text if live is None else "Go live", "")
+            self.pause.show_parts(self._close_text if self._own_live is None else "Go live", "")
             self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
-            self.live.show_parts(f"Paused at {at}" if is_wide else at, "pause")
+            self.time.show_parts(f"Paused at {at}" if self.width() >= _DATE_FROM_PX else "", "pause")
             self.pause.show_parts("Go live", "play")
         else:
             connections = connection_summary(source.state, source.now_ns())
@@ -212,8 +219,11 @@ class Header(QWidget):
             text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
             self.pause.show_parts("Pause", "pause")
+        present = self._present
+        if present is not None or self._is_past:
+            self.live.show_parts("" if present is None else f"Now: {view.names.shorten(present.headline)}", "")
         self.live.setVisible(bool(self.live.text()))
-        show_tip(self.live, self.live.text() if self._is_past else recording_text(source))
+        show_tip(self.live, recording_text(source) if present is None else f"{self.live.text()}. {present.detail}")
         if not self._is_past:
             band = self._band
             if source.config.colour:
@@ -236,7 +246,6 @@ class Header(QWidget):
         where = "in the logs" if view.state.has_hindsight else "in a recording"
         when = where if live is None else _ago_text(live.now_ns() - story.span_ns[1])
         self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
-        self.live.show_parts("" if live is None else f"Now: {assess(live.state, live.now_ns()).level.value}", "")
         self.pause.show_parts(self._close_text if live is None else "Go live", "", "" if live is None else "Esc")
         self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
 
@@ -244,7 +253,7 @@ class Header(QWidget):
         is_live = not self._view.is_replay
         is_lost = problem is not None and health.level is Health.UNKNOWN and is_live
         needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
-        is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
+        is_wrong = health.level in _WRONG
         wait = "" if problem is None or not is_lost else _wait_text(problem, self._view.now_ns)
         self.wait.show_parts(wait, "")
         is_off = Topic.STATUS not in self.subscriptions.topics
@@ -269,8 +278,12 @@ class Header(QWidget):
         self.wait.set_colours(ink, band.quiet, band.strong)
         bar = (theme.on_accent,) * 3 if self._is_past else (ink, band.quiet, band.strong)
         tint(self.domain, bar[1])
+        present = self._present
         for button in self._bar.findChildren(FlatButton):
-            if button is self.pause and self._is_past:
+            if button is self.live and present is not None and present.level in _WRONG:
+                now = theme.band(present.level)
+                button.set_colours(now.strong, now.quiet, theme.accent, now.fill)
+            elif button is self.pause and self._is_past:
                 button.set_colours(theme.accent_fill, theme.accent_fill, theme.accent, theme.on_accent)
             elif button is self.subscriptions and button.text():
                 button.set_colours(theme.text if is_plain else band.text, on_button, theme.accent, band.button)

@@ -118,6 +118,8 @@ class IncidentController:
         self._panels.side.open("why")
 
     def _show_past(self, incident: Incident, last_ns: int | None) -> None:
+        if not self._view.is_replay:
+            self._view.pause(True)  # until its replay is open, and for good without a recording
         self._open(incident, last_ns, is_past=True)
         if (story := self._view.story) is not None:
             self._replays.visit(*story.range_ns)

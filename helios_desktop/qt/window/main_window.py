@@ -223,7 +223,6 @@ class MainWindow(QMainWindow):
         if isinstance(body, Incident):
             self.show_incident(body)
         else:
-            self.pause()
             self.panels.seek(number)
 
     def show_all_clusters(self) -> None:
@@ -349,8 +348,8 @@ class MainWindow(QMainWindow):
         self.pacer.refresh()
 
     def toggle_pause(self) -> None:
-        """Pause or resume the view or the replay, unless the page with all clusters covers it."""
-        if self.pages.currentWidget() is self.all_clusters:
+        """Pause or resume the view or the replay, unless the page with all clusters or the wall display covers it."""
+        if self.pages.currentWidget() is self.all_clusters or self.wall.isVisible():
             return
         if self.history_controller.replay is not None:
             self.history_controller.replay_controller.toggle_play()
@@ -517,12 +516,10 @@ class MainWindow(QMainWindow):
         self._start_controller.connect_signals(
             self._connect_controller, self.history_controller.replay_controller, self.settings_controller
         )
-        self.panels.charts.pause_requested.connect(self.pause)
         self.panels.seek_requested.connect(self.history_controller.replay_controller.seek_event)
         self.panels.inspector.changes_requested.connect(self.history_controller.comparison_controller.show_since)
         self.panels.charts.range_selected.connect(self.history_controller.comparison_controller.set_cursors)
         self.history_controller.comparison_controller.event_activated.connect(self.panels.seek)
-        self.panels.timeline.pause_requested.connect(self.pause)
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
         self.pacer.add(self.panels, self.incidents.refresh)

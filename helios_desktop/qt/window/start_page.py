@@ -90,7 +90,7 @@ class StartPage(QWidget):
         self.connect_ = StartChoice(
             view,
             ("arrow", "Connect to a cluster", "Connect…"),
-            "You need the address of an etcd member, a Helios gateway or a recorder, and a login.",
+            "You need the address of a Helios gateway, and a login. It also connects to etcd.",
             "Enter a server's address.",
         )
         self.recording = StartChoice(
@@ -117,8 +117,8 @@ class StartPage(QWidget):
             return "Starting the demo…", "Simulating its first ten minutes."
         if self.saved_clusters:
             return "Saved clusters", "You are not connected. Each cluster shows its last known state."
-        sentence = "See who is leader, what happened, and why. Start with the demo, or with your own cluster."
-        return "Watch a Raft cluster", sentence
+        sentence = "See its status, its latency and its events. Start with the demo, or with your own cluster."
+        return "Watch a Helios cluster", sentence
 
     def show_demo_starting(self, sign: Literal["requested", "simulating"], *, is_true: bool) -> None:
         """Offer no choices while the command line has requested the demo, or while its past is being simulated."""

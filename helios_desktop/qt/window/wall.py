@@ -14,7 +14,6 @@ from helios_desktop.core.model.formatting import (
     minute_text,
     rate_text,
     split_unit,
-    time_text,
     zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -152,14 +151,12 @@ class WallDisplay(QWidget):
         connections = connection_summary(view.state, view.now_ns)
         text = "" if view.is_replay else connections.live_text or connections.text
         symbol = "dot" if connections.level is Health.HEALTHY else "dot_outline"
-        if view.is_paused:
-            text, symbol = f"Paused at {time_text(view.now_ns, view.times, digits=3, with_zone=True)}", "pause"
         before = draw_text_before(painter, QPointF(before - 48, 54), text, band.quiet, _TEXT)
         if text:
             draw_symbol(painter, symbol, QPointF(before - 28, 54), band.text, 28)
         draw_text(painter, QPointF(end + 24, 54), view.names.label, band.quiet, _TEXT, width=before - end - 96)
         left = float(_MARGIN)
-        if level is not Health.HEALTHY:
+        if level is not Health.HEALTHY and not view.health.is_partial:
             draw_symbol(painter, LEVEL_SYMBOLS[level], QPointF(left + 42, 160), band.strong, 80)
             left += 116
         room = width - _MARGIN - left

@@ -39,16 +39,9 @@ def latency_absence(state: ClusterState, now_ns: int) -> str:
         return "No data: the members do not report the latency of their RPCs."
     if state.members.keys() == {leader}:
         return f"No data: {leader} is the only member, so it sends no RPCs."
-    own = next((observer for observer in servers if observer.node == leader), None)
-    if own is None:
+    if all(observer.node != leader for observer in servers):
         return f"No data: latency is measured by the leader. Add {leader}'s gateway to this connection."
-    latency = own.report.latency
-    reported = () if latency is None else (latency.value.aggregated or {}).values()
-    if any(stats.count and stats.p99_value_ms is None for stats in reported):
-        return f"No data: {leader}'s gateway reports no percentiles. Its averages are in All messages."
-    if not own.capabilities.pushes_changes:
-        return f"No latency yet: waiting for {leader}'s gateway, which is polled over REST every few seconds."
-    return f"No latency yet: waiting for {leader}'s gateway, which sends it once per second."
+    return f"No latency yet: waiting for {leader}'s gateway to send it."
 
 
 def round_trip_absence(state: ClusterState, now_ns: int) -> str:
@@ -75,7 +68,7 @@ def lag_absence(state: ClusterState, now_ns: int) -> str:
 
 def status_absence(state: ClusterState, now_ns: int) -> str:
     """Return why there is no data of the kind that comes with each status."""
-    return _common_absence(state, Topic.STATUS, now_ns) or f"No data yet: polled every {_period_text(state)}."
+    return _common_absence(state, Topic.STATUS, now_ns) or f"No data yet: a status is due every {_period_text(state)}."
 
 
 def metric_absence(state: ClusterState, now_ns: int) -> str:

@@ -16,7 +16,7 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.formatting import age_text, count_text, duration_text, latency_text, size_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 
@@ -78,7 +78,8 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
         case LeaderLost():
             return f"{subject} lost leadership:", body.reason
         case PeerChange(event_type="added" | "removed"):
-            return f"{subject} was {'added to' if body.event_type == 'added' else 'removed from'} the cluster", ""
+            what = f"{subject} was {'added to' if body.event_type == 'added' else 'removed from'} the cluster"
+            return what, f"at {body.peer_address}" if body.peer_address else ""
         case NodeRestarted():
             # The row has the time of the report that showed it.
             earlier = f"{age_text(body.new_uptime_ns)} earlier, " * (body.new_uptime_ns >= 2 * NS)
@@ -160,8 +161,8 @@ def _is_said(event: Event, times_ns: Mapping[tuple[str, str], Sequence[int]]) ->
     body = event.body
     better = _SAID_BY_ROLE.get(body.new_state.lower()) if isinstance(body, StateChange) else _SAID_BY.get(event.type)
     others_ns = [at_ns for other in better or () for at_ns in times_ns.get((other, event.node), ())]
-    if event.type == "error":  # errors go on for as long as the node is down
-        return bool(others_ns)
+    if isinstance(body, ServerError):  # these go on for as long as the node is down
+        return body.node_stopped and bool(others_ns)
     return any(abs(at_ns - event.at_ns) <= _SAME_TIME_NS for at_ns in others_ns)
 
 

@@ -26,7 +26,7 @@ TURNED_OFF: Final = "Turned off"
 SEPARATOR: Final = "  ·  "
 _DAY_NS: Final = 86_400 * NS
 _UPTIME_VALID_NS: Final = 35 * NS
-"""Three periods of the slowest source of uptimes."""
+"""Three periods of the slowest source that is polled for uptimes."""
 _ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
 
 
@@ -43,7 +43,7 @@ class Tile(NamedTuple):
 
     state:       its role, or what is wrong with it
     note:        beside the state: since when it leads, or how old its values are
-    cause:       of its trouble, in place of `values`; "" without trouble
+    cause:       of its trouble, or why it has no `values`; otherwise ""
     has_problem: it takes part in the cluster, but needs attention
     is_past:     all reports are stale, and the role is the last one reported
     """
@@ -111,14 +111,17 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN
     values = tuple(_values(node, state, role, now_ns, is_past=is_past))
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
+    cause = ""
+    if node.lag is None and not state.has_hindsight and node.id not in observers_by_node(state.observers.values()):
+        values, cause = (), _joined("Not monitored", node.address)
     age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
     if is_past:
         was = "Unknown" if role is Role.UNKNOWN else f"was {role.value}"
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Tile(node.id, symbol, was, age, values, is_past=True, role=role)
+        return Tile(node.id, symbol, was, age, values, cause, is_past=True, role=role)
     since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
     word = state.role_text(role).capitalize()
-    return Tile(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, role=role)
+    return Tile(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, cause, role=role)
 
 
 def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[TileValue]:
@@ -155,7 +158,9 @@ def uptime_value(node: NodeState, observer: ObserverState, now_ns: int, *, is_ol
     reported = observer.report.uptime
     if reported is None or node.uptime_ns is None:
         return TileValue("Uptime", UNKNOWN)
-    is_old = is_old or now_ns - reported.at_ns > _UPTIME_VALID_NS
+    # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
+    is_pushed = observer.capabilities.has_topics and observer.capabilities.pushes_changes
+    is_old = is_old or (not is_pushed and now_ns - reported.at_ns > _UPTIME_VALID_NS)
     elapsed_ns = 0 if is_old else max(0, now_ns - reported.at_ns)  # or it would lag behind “Healthy for 19 s”
     return TileValue("Uptime", rough_age_text(node.uptime_ns + elapsed_ns), is_old)
 

@@ -69,7 +69,9 @@ async def test_pause_freezes_the_view_and_says_so() -> None:
         assert ("Paused" in paused, "● Live" in paused) == (True, False)
         monitor.play(captured("leader_killed", 19, since_s=5))
         view.repaint()
-        assert shown(view) == paused
+        now, *rest = shown(view).splitlines()
+        assert rest == paused.splitlines()[1:]
+        assert now.strip() == "Now: ip-10-0-13-87 is probably stopped"
         await pilot.press("p")
         assert "Unreachable" in shown(view)
 

@@ -20,7 +20,7 @@ from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServi
 from helios_desktop.qt.live_settings import LiveSettings
 from tests.qt.scene import Story
 
-STOPPED = {"error": "Failed to retrieve cluster status"}
+STOPPED = {"error": "Failed to retrieve cluster status", "node_stopped": True}
 
 
 async def _watch(config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:

@@ -153,7 +153,7 @@ def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: 
     tray.refresh()
     levels = [tray.level]
     assert tray.icon.toolTip() == "2 alerts\n● Demo: Healthy"
-    live.frame("node1", "error", {"error": "Failed to retrieve cluster status"})
+    live.frame("node1", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     tray.refresh()
     assert [*levels, tray.level] == [Health.HEALTHY, Health.DEGRADED]
     pictures = {level: level_icon(level).pixmap(22, 22).toImage() for level in Health}

@@ -5,24 +5,19 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication, QPlainTextEdit
+from PySide6.QtWidgets import QPlainTextEdit
 
 from helios_desktop.cli.source_options import GivenSource
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.qt.app.desktop import StartOptions, _open, _open_request
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
-from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.style.theme import DARK
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.recordings import Until
 
@@ -41,16 +36,6 @@ async def program(tmp_path: Path) -> AsyncIterator[Program]:
     )
     yield made
     await made.fleet.end()
-
-
-@pytest.fixture
-async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
-    """Give the host of its window, which is open and empty."""
-    session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
-    made = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
-    made.window.show()
-    yield made
-    await made.shut_down()
 
 
 def request_for(name: str) -> OpenRequest:

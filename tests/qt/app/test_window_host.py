@@ -1,7 +1,6 @@
 """The window of the real program: which cluster it shows, its theme, and how it ends."""
 
 import asyncio
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -9,22 +8,16 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.config.saved_clusters import SavedClusters
-from helios_desktop.core.config.secrets import Secrets
-from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.source import Question
 from helios_desktop.qt.app.program import Program
-from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
-from helios_desktop.qt.live_settings import LiveSettings
-from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.timeline.header import Tab
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.core.sources.etcd.logs.real_logs import REAL
@@ -36,27 +29,6 @@ pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 def cluster(name: str, port: int) -> ClusterConfig:
     """A cluster without a gateway. It is monitored and recorded anyway."""
     return ClusterConfig(name, (parse_address(f"http://127.0.0.1:{port}"),), Credentials("ops", "pw"))
-
-
-@pytest.fixture
-async def program(tmp_path: Path) -> AsyncIterator[Program]:
-    """Give a program on folders of its own, without a keyring."""
-    saved_clusters, secrets = SavedClusters(tmp_path), Secrets(lambda: None)
-    made = Program(
-        DemoOptions(), make_clock(), saved_clusters, secrets, journals=tmp_path / "journals", scratch=tmp_path
-    )
-    yield made
-    await made.fleet.end()
-
-
-@pytest.fixture
-async def host(qapp: QApplication, program: Program, settings: QSettings, tmp_path: Path) -> AsyncIterator[WindowHost]:
-    """Give the host of its window, which is open and empty."""
-    session = SessionRestore(program, SessionFile(tmp_path / "last_open.json"))
-    made = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
-    made.window.show()
-    yield made
-    await made.shut_down()
 
 
 async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters(host: WindowHost) -> None:
@@ -132,7 +104,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     assert await starting is None
     assert window.view.health.headline == "Healthy"
     await host.close(program.fleet.opened[0])
-    await until(lambda: window.start_page.headline[0] == "Watch a Raft cluster")
+    await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
 
 
 async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_names(

@@ -11,12 +11,12 @@ from helios_desktop.qt.graphs.definitions import measured_graphs, metric_graphs,
 from tests.qt.scene import Story
 
 
-@pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "peer"}))  # these two are latencies
+@pytest.mark.parametrize("kind", sorted(set(get_args(SeriesKind)) - {"rpc", "rpc_range", "peer"}))  # latencies
 def test_each_kind_of_series_has_a_graph(qapp: QApplication, live: Story, kind: SeriesKind) -> None:
     series, book = Series(), live.monitor.series
     key = SeriesKey(kind, next(iter(GRAPHS)) if kind == "measured" else "", "value")
     book.put(key, series)
-    graphs = [*standard_graphs(), *measured_graphs(book.keys()), *metric_graphs(book.keys())]
+    graphs = [*standard_graphs(), *measured_graphs(book.keys()), *metric_graphs(book.keys(), live.monitor.state)]
     lines = {line.key for graph in graphs for line in graph.lines(book.keys(), live.monitor.state)}
     assert key in lines
 

@@ -53,7 +53,6 @@ def panel(qtbot: QtBot, view: ViewContext, settings: QSettings) -> GraphsPanel:
     """Return a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
     made = GraphsPanel(view, settings)
     qtbot.addWidget(made)
-    made.pause_requested.connect(lambda: view.pause(True))
     made.resize(1_000, 300)
     made.set_heights(2, 100)
     made.show()
@@ -279,7 +278,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     selected = QSignalSpy(panel.range_selected)
     drag(panel, START_S + 10, START_S + 30)
     assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
-    assert view.is_paused
+    assert not view.is_paused
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
     assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"

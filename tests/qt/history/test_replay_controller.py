@@ -80,7 +80,7 @@ async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow
     story.status("node2", leader="node2", term=5, commit=900_000)
     replaying.pacer.refresh()
     assert replaying.panels.nodes.tiles["node1"].tile.state == "Leader"
-    assert replaying.panels.header.live.text().startswith("Live: ")
+    assert replaying.panels.header.live.text().startswith("Now: node2 is leader")
 
 
 async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying: MainWindow) -> None:
@@ -276,14 +276,6 @@ async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, unti
     await until(lambda: replaying.panels.inspector.shown is not None)
     assert replaying.panels.inspector.shown is not None
     assert replaying.panels.inspector.shown.at_ns == at_ns
-
-
-async def test_scrolling_pauses_the_replay_and_not_the_view(replaying: MainWindow) -> None:
-    replaying.history_controller.replay_controller.toggle_play()
-    assert replay_of(replaying).is_playing
-    replaying.panels.charts.pause_requested.emit()
-    assert not replay_of(replaying).is_playing
-    assert not replaying.view.is_paused
 
 
 async def test_replay_plays_to_the_end_at_1000_times_the_speed(

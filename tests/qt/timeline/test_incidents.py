@@ -168,17 +168,16 @@ def test_incident_opens_by_key_and_by_a_click_on_its_count(incidents: Incidents)
     assert model.rowCount(model.index(1, 0)) == 2
 
 
-def test_click_or_enter_shows_an_incident_and_selecting_one_of_its_events_pauses(incidents: Incidents) -> None:
+def test_click_or_enter_shows_an_incident_and_its_events_can_be_selected(incidents: Incidents) -> None:
     incidents.add(incident(10), change(12, "a"), incident(10, until_s=51))
     panel, model = incidents.panel, incidents.model
-    activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.pause_requested)
+    activated = QSignalSpy(panel.event_activated)
     view = panel.incident_list
     shown = QSignalSpy(incidents.view.incident_requested)
     view.viewport().grab()  # a click is on what was painted
     for index in (model.index(0, 0), model.index(0, 0, model.index(0, 0))):
         QTest.mouseClick(view.viewport(), Qt.MouseButton.LeftButton, pos=view.visualRect(index).center())
     assert [activated.at(call)[0] for call in range(activated.count())] == [1]
-    assert paused.count() == 1
     view.setCurrentIndex(model.index(0, 0))
     QTest.keyClick(view, Qt.Key.Key_Return)
     assert [shown.at(call)[0] for call in range(shown.count())] == [incidents.log[2].body] * 2
@@ -274,15 +273,15 @@ def test_time_in_which_no_member_ran_is_one_row(incidents: Incidents) -> None:
     assert len(incidents.rows) == 1
 
 
-def test_tab_into_the_incidents_does_not_pause_the_view(incidents: Incidents) -> None:
+def test_tab_into_the_incidents_selects_no_event(incidents: Incidents) -> None:
     incidents.add(incident(10, until_s=51), incident(100, "node2", until_s=104))
     panel, view = incidents.panel, incidents.panel.incident_list
-    activated, paused = QSignalSpy(panel.event_activated), QSignalSpy(panel.pause_requested)
+    activated = QSignalSpy(panel.event_activated)
     QApplication.sendEvent(view, QFocusEvent(QEvent.Type.FocusIn, Qt.FocusReason.TabFocusReason))
     assert view.currentIndex().row() == 0
-    assert (activated.count(), paused.count()) == (0, 0)
+    assert activated.count() == 0
     QTest.keyClick(view, Qt.Key.Key_Down)
-    assert (activated.count(), paused.count()) == (1, 1)
+    assert activated.count() == 1
 
 
 # The view Timeline
@@ -335,7 +334,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
     over = incident(10, until_s=51)
     assert isinstance(over.body, Incident)
     timeline.add(
-        event(10, "error", ServerError("Failed to retrieve cluster status")),
+        event(10, "error", ServerError("Failed to retrieve cluster status", node_stopped=True)),
         event(10, "state_change", StateChange("Follower", "Candidate", 2), "node2"),
         event(11, "term_change", TermChange(1, 2), ""),
         event(11, "leader_lost", LeaderLost("node1", 1, "no leader")),
@@ -343,7 +342,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
         event(12, "leader_change", LeaderChange("node1", "node2", 2), "node2"),
         event(13, "status_timeout", NodeReach("node1", "no status")),
         event(14, "node_unreachable", NodeReach("node1", "it is stopped, according to its own gateway")),
-        event(40, "error", ServerError("Failed to retrieve cluster status")),
+        event(40, "error", ServerError("Failed to retrieve cluster status", node_stopped=True)),
         event(50, "node_reachable", NodeReach("node1", "")),
         event(50, "node_restarted", NodeRestarted("node1", 20 * NS, NS)),
         replace(over, body=replace(over.body, was_leader=True)),

@@ -49,7 +49,6 @@ class Timeline:
     def __init__(self, qtbot: QtBot, source: ClusterSource | None) -> None:
         self.view = ViewContext(DARK, TimeStyle.UTC)
         self.panel = TimelinePanel(self.view, strict_tasks())
-        self.panel.pause_requested.connect(lambda: self.view.pause(True))
         self.panel.live_requested.connect(lambda: self.view.pause(False))
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)
@@ -93,12 +92,12 @@ def test_list_follows_the_newest_event(timeline: Timeline) -> None:
     assert table.newer.isHidden()
 
 
-def test_scrolling_up_pauses_and_new_events_are_counted(timeline: Timeline) -> None:
+def test_scrolling_up_holds_the_rows_and_new_events_are_counted(timeline: Timeline) -> None:
     timeline.add([event(n) for n in range(100)])
     paused = QSignalSpy(timeline.view.paused)
     table = timeline.panel.events.table
     table.verticalScrollBar().setValue(20)
-    assert [paused.at(call) for call in range(paused.count())] == [[True]]
+    assert not paused.count()
     before = timeline.top
     timeline.add([event(n) for n in range(100, 137)])
     assert timeline.top == before
@@ -140,14 +139,15 @@ def test_rows_in_view_stay_when_older_events_are_dropped(qtbot: QtBot) -> None:
     assert timeline.top == before
 
 
-def test_selecting_a_row_reports_its_event_and_pauses(timeline: Timeline) -> None:
+def test_selecting_a_row_reports_its_event_and_holds_the_rows(timeline: Timeline) -> None:
     timeline.add([event(n) for n in range(5)])
     activated = QSignalSpy(timeline.panel.event_activated)
     table = timeline.panel.events.table
     place = table.visualRect(timeline.panel.model.index(3)).center()
     QTest.mouseClick(table.viewport(), Qt.MouseButton.LeftButton, pos=place)
     assert activated.at(0) == [3]
-    assert timeline.view.is_paused
+    timeline.add([event(5)])
+    assert (timeline.panel.model.rowCount(), timeline.view.is_paused) == (5, False)
 
 
 @pytest.mark.parametrize("newer", [0, 1, 30])

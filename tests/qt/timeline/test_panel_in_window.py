@@ -45,7 +45,6 @@ async def test_keys_lead_to_incidents_and_to_the_filter(window: MainWindow, live
     assert window.panels.selected == first + 2
     QTest.keyClick(window, Qt.Key.Key_E, Qt.KeyboardModifier.ShiftModifier)
     assert window.panels.selected == first
-    assert window.view.is_paused
     QTest.keyClick(window, Qt.Key.Key_F, Qt.KeyboardModifier.ControlModifier)
     assert window.panels.timeline.header.search.isVisible()
 

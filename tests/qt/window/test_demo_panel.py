@@ -59,7 +59,7 @@ async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
 ) -> None:
     panel.buttons["slow"].click()
     await until(lambda: panel.buttons["slow"].is_on)
-    live.frame("node3", "error", {"error": "Failed to retrieve cluster status"})
+    live.frame("node3", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     panel.buttons["heal"].click()
     await until(lambda: not panel.buttons["slow"].is_on)
     assert demo.faults[1:] == [{"fault": "heal"}, {"fault": "start", "node": "node3"}]

@@ -70,7 +70,7 @@ async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header
             await made.run(1)
             header.refresh()
             found.append(header.headline.text)
-    assert set(found) - {"Writes work"} == {"Healthy", f"{follower} is stopped"}
+    assert set(found) - {f"{made.leader} is leader in term 1"} == {"Healthy", f"{follower} is stopped"}
 
 
 def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: Story) -> None:
@@ -157,7 +157,7 @@ def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: S
         live.tick()
     header.refresh()
     assert header.headline == before
-    assert header.live.text().startswith("Paused at ")
+    assert (header.time.text()[:10], header.live.text()) == ("Paused at ", "Now: Unknown")
     view.pause(False)
     header.refresh()
     assert header.headline.text == "Unknown"

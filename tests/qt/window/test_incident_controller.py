@@ -78,7 +78,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     header, since_ns, until_ns = panels.header, *story.span_ns
     assert "was partitioned" in panels.title.title
     assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 40)
-    assert (header.live.text(), header.pause.text()) == ("Now: healthy", "Go live")
+    assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
     assert panels.charts.scale.span_ns == pytest.approx(3 * (until_ns - since_ns), rel=0.01)
     assert panels.charts.shown_keys != ["term"]
     await until(lambda: "Connectivity at " in panels.why.text.plain_text)
@@ -89,7 +89,8 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     await past.run(20)
     past.story.now_s += 2
     window.pacer.refresh()
-    assert (header.live.text(), header.time.text()) == ("Now: degraded", "Past incident, 1 minute ago")
+    assert header.live.text() == f"Now: {past.story.monitor.state.health.headline}" != "Now: Healthy"
+    assert header.time.text() == "Past incident, 1 minute ago"
     assert window.view.story == story
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)

@@ -8,8 +8,8 @@ from collections.abc import AsyncIterator
 from dataclasses import replace
 
 import pytest
-from PySide6.QtCore import QSettings, QSize, Qt
-from PySide6.QtGui import QKeySequence, QScreen
+from PySide6.QtCore import QPoint, QPointF, QSettings, QSize, Qt
+from PySide6.QtGui import QKeySequence, QScreen, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import (
     QAbstractButton,
@@ -17,6 +17,7 @@ from PySide6.QtWidgets import (
     QDialog,
     QMenu,
     QStyle,
+    QWidget,
 )
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -25,7 +26,9 @@ from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
+from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story
@@ -276,6 +279,58 @@ async def test_space_pauses_and_l_goes_back_to_live(watching: MainWindow, live: 
     assert watching.panels.nodes.tiles["node2"].tile.state == "Leader"
 
 
+def stop_all(live: Story) -> None:
+    for node in ("node1", "node2", "node3"):
+        live.frame(node, "error", STOPPED)
+    live.now_s += 2
+    live.tick()
+
+
+def turn_wheel(widget: QWidget, notches: int) -> None:
+    at, buttons, keys = QPointF(widget.rect().center()), Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier
+    event = QWheelEvent(at, at, QPoint(), QPoint(0, 120 * notches), buttons, keys, Qt.ScrollPhase.NoScrollPhase, False)
+    QApplication.sendEvent(widget, event)
+
+
+@pytest.mark.parametrize("held", ["timeline", "messages", "graphs"])
+async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, live: Story, held: str) -> None:
+    panels, timeline = watching.panels, watching.panels.timeline
+    for number in range(40):
+        live.now_s += 0.1
+        live.frame("node1", "peer_change", {"event_type": "updated", "peer_id": f"peer{number}"})
+    timeline.header.choose_tab(Tab.ALL if held == "messages" else Tab.TIMELINE)
+    watching.pacer.refresh()
+    watching.grab()
+    rows = timeline.events.table if held == "messages" else timeline.incident_list
+    turn_wheel(panels.charts if held == "graphs" else rows.viewport(), -1 if held == "timeline" else 1)
+    panels.charts.refresh()
+    first, axis = rows.indexAt(QPoint()).data(), panels.charts.visible_ns()
+
+    stop_all(live)
+    watching.pacer.refresh()
+    timeline.events.refresh()
+    assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
+    assert all(tile.tile.is_lost for tile in panels.nodes.tiles.values())
+    if held == "graphs":
+        assert panels.charts.visible_ns() == axis
+    else:
+        assert rows.indexAt(QPoint()).data() == first
+    if held == "timeline":
+        assert timeline.incident_list.newer.isVisible()
+        timeline.incident_list.newer.click()
+        assert timeline.incidents.entries[0].incident is not None
+
+
+async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: Story) -> None:
+    header = watching.panels.header
+    header.pause.click()
+    stop_all(live)
+    watching.pacer.refresh()
+    assert header.headline.text == "Healthy"
+    assert header.live.text() == f"Now: {live.monitor.state.health.headline}"
+    assert header.live.grab().toImage().pixelColor(4, header.live.height() // 2) == watching.view.theme.critical_fill
+
+
 async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWindow) -> None:
     tile = watching.panels.nodes.tiles["node2"]
     tile.setFocus()
@@ -288,7 +343,8 @@ async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> 
     header = watching.panels.header
     header.pause.click()
     assert header.pause.text() == "Go live"
-    assert header.live.text().startswith("Paused at ")
+    assert header.time.text().startswith("Paused at ")
+    assert header.live.text() == "Now: Healthy"
     assert header.headline.duration.endswith(", paused")
     header.pause.click()
     assert header.pause.text() == "Pause"
@@ -326,7 +382,7 @@ async def test_theme_is_saved_and_applied_to_all_widgets(
 async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host: FakeHost) -> None:
     watching.pause()
     watching.commands["times.local"].trigger()
-    paused = watching.panels.header.live
+    paused = watching.panels.header.time
     assert "UTC+" in paused.text() or "UTC-" in paused.text()
     assert host.settings.current.window.times == "local"
     host.settings.put(("window", "times"), "utc")

@@ -76,7 +76,7 @@ async def test_why_opens_by_its_key_and_closes_by_the_same(window: MainWindow) -
 
 async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Story) -> None:
     live.now_s += 1
-    live.frame("node3", "error", {"error": "Failed to retrieve cluster status"})
+    live.frame("node3", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
     live.now_s += 2
     live.tick()
     window.pacer.refresh()

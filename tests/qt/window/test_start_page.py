@@ -39,7 +39,7 @@ def save(window: MainWindow, host: FakeHost, *saved_clusters: SavedCluster) -> N
 
 async def test_first_start_offers_three_choices_and_an_example(window: MainWindow) -> None:
     page = window.start_page
-    assert page.headline[0] == "Watch a Raft cluster"
+    assert page.headline[0] == "Watch a Helios cluster"
     for choice in (page.demo, page.connect_, page.recording, page.example):
         assert choice.isVisible()
 

@@ -141,10 +141,7 @@ def test_a_leader_alone_says_what_its_latency_waits_for() -> None:
     cluster.open()
     cluster.status("node-3")
     state = cluster.story.monitor.state
-    assert (
-        latency_absence(state, state.now_ns)
-        == "No latency yet: waiting for node-3's gateway, which is polled over REST every few seconds."
-    )
+    assert latency_absence(state, state.now_ns) == "No latency yet: waiting for node-3's gateway to send it."
 
 
 def test_first_attempt_is_connecting_and_a_failed_one_is_not_connected() -> None:

@@ -84,7 +84,7 @@ def test_a_silent_connection_turns_stale_without_any_input(live: Story) -> None:
 def test_a_stopped_node_whose_gateway_says_so_is_a_live_connection(live: Story) -> None:
     for _second in range(4):
         live.now_s += 5
-        live.frame("node2", "error", {"error": "Failed to retrieve cluster status"})
+        live.frame("node2", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
         live.status("node1")
         live.status("node3")
     assert connection_summary(live.monitor.state, live.now_ns).text == "Live"

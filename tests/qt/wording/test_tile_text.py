@@ -21,12 +21,12 @@ def run(story: Story, seconds: int) -> None:
         story.tick()
 
 
-def test_uptime_has_one_unit_and_is_dimmed_if_it_is_no_longer_reported(live: Story) -> None:
+def test_uptime_has_one_unit_and_is_valid_until_the_gateway_pushes_the_next(live: Story) -> None:
     live.frame("node1", "uptime", {"current_uptime": "3h30m5s"})
     run(live, 1)
     assert values_of(live)["Uptime"] == ("Uptime", "3\xa0h", False)
     run(live, 40)
-    assert values_of(live)["Uptime"].is_old
+    assert not values_of(live)["Uptime"].is_old
 
 
 def test_uptime_counts_on_between_two_reports(live: Story) -> None:

@@ -1,0 +1,183 @@
+"""What the product is for, end to end in the real window: launch, start the demo, connect, and export the timeline."""
+
+import csv
+import json
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import TypeVar
+
+import pytest
+from PySide6.QtCore import Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QDialog, QWidget
+
+from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.window.subscriptions import TopicSwitch
+from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
+from tests.qt.recordings import Until
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+D = TypeVar("D", bound=QDialog)
+
+
+def click(widget: QWidget) -> None:
+    assert widget.isVisible()
+    QTest.mouseClick(widget, Qt.MouseButton.LeftButton)
+
+
+def plain(text: str) -> str:
+    return " ".join(text.split())
+
+
+async def opened(window: MainWindow, kind: type[D], until: Until) -> D:
+    await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(kind)))
+    return next(dialog for dialog in window.findChildren(kind) if dialog.isVisible())
+
+
+def timeline(window: MainWindow) -> str:
+    """Return all rows of the timeline, with the events below them."""
+    model = window.panels.timeline.incidents
+    rows = [model.index(row, 0) for row in range(model.rowCount())]
+    below = [model.index(line, 0, row) for row in rows for line in range(model.rowCount(row))]
+    return "\n".join(plain(index.data()) for index in (*rows, *below))
+
+
+def details(window: MainWindow, node: str) -> str:
+    click(window.panels.nodes.tiles[node])
+    window.pacer.refresh()
+    return plain(window.panels.node.text.toPlainText())
+
+
+@pytest.fixture
+async def guide(host: WindowHost, until: Until) -> AsyncIterator[GuideServer]:
+    """Connect to the guide's server, as a user does."""
+    window = host.window
+    async with guide_server() as server:
+        click(window.start_page.connect_)
+        dialog = await opened(window, ConnectDialog, until)
+        form = dialog.form
+        for field, text in ((form.address, server.url), (form.username, USERNAME), (form.password, PASSWORD)):
+            field.clear()
+            QTest.keyClicks(field, text)
+        click(dialog.accept_button)
+        await until(lambda: window.panels.header.headline.text == "node1 is leader in term 5")
+        yield server
+
+
+async def push_examples(guide: GuideServer, window: MainWindow, until: Until) -> None:
+    for message_type, data in EXAMPLES.items():
+        await guide.push(message_type, data)
+    guide.status |= {"term": 6, "peers": ["node2", "node3", "node4"]}
+    await until(lambda: window.panels.header.headline.text == "node1 is leader in term 6")
+
+
+async def test_launch_offers_the_demo_and_a_connection(host: WindowHost, until: Until) -> None:
+    window = host.window
+    await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
+    assert window.start_page.demo.isVisible()
+    assert window.start_page.connect_.isVisible()
+    window.commands["program.quit"].trigger()
+    await window.wait_closed()
+
+
+async def test_demo_shows_a_healthy_cluster_and_its_failover(host: WindowHost, program: Program, until: Until) -> None:
+    window, panels = host.window, host.window.panels
+    program.demo_options = DemoOptions(seed=1, speed=5)
+    click(window.start_page.demo)
+    await until(lambda: panels.header.headline.text == "Healthy")
+    await until(lambda: len(panels.charts.graphs[0].lines) == 2)
+    assert panels.charts.graphs[0].definition.title == "Latency p99"
+    leader = window.view.health.leader
+    click(panels.demo.leader)
+    await until(lambda: panels.header.headline.text == f"{leader} is stopped")
+    await until(lambda: "took over" in timeline(window))
+
+
+async def test_connect_shows_each_field_of_each_message(guide: GuideServer, host: WindowHost, until: Until) -> None:
+    window, panels = host.window, host.window.panels
+    assert "The state of node2 and node3 is unknown." in panels.header.headline.sentence
+    await push_examples(guide, window, until)
+    await until(lambda: "became leader, term 6" in timeline(window))
+    for row in (
+        "node1 took a snapshot at index 1 000: 1.05 MB in 150 ms",
+        "node4 was added to the cluster at localhost:8004",
+        "node1 reported an error: Failed to retrieve cluster status",
+    ):
+        assert row in timeline(window)
+    assert "stopped" not in timeline(window)
+
+    await until(lambda: bool(panels.charts.graphs[0].lines))
+    latency = panels.charts.graphs[0]
+    assert {line.line.name: line.last[1] for line in latency.lines} == {"avg": 2.5, "min": 1, "max": 10}
+    assert "append_entries" in latency.definition.caption
+    metric = "metric:counter:request_count"
+    await until(lambda: metric in panels.charts.selection.graphs)
+    assert "Total number of requests" in panels.charts.selection.graphs[metric].definition.caption
+
+    assert list(panels.nodes.tiles) == ["node1", "node2", "node3", "node4"]
+    assert "localhost:8004" in panels.nodes.tiles["node4"].tile.text
+    shown = details(window, "node1")
+    for value in (
+        "Role Leader",
+        "Term 6",
+        "Commit index 1 000",
+        "Last applied 1 000",
+        "Uptime 1 d",
+        "Total uptime 5 d",
+        "Sessions 5",
+        "Snapshot at 1 000 (term 5, 1.05 MB)",
+        "append_entries avg 2.5 ms, min 1 ms, max 10 ms; 1 000 RPCs",
+        "request_count 1 500 (counter) Total number of requests",
+    ):
+        assert value in shown
+
+
+async def test_subscription_toggle_reaches_the_server(guide: GuideServer, host: WindowHost, until: Until) -> None:
+    click(host.window.panels.header.subscriptions)
+    click(next(row for row in host.window.findChildren(TopicSwitch) if row.accessibleName() == "Latency"))
+    wanted = {topic.value: topic is not Topic.LATENCY for topic in Topic}
+    await until(lambda: guide.subscriptions[-1][1] == wanted)
+
+
+async def export(window: MainWindow, file_format: Format, path: Path, until: Until) -> str:
+    click(window.panels.timeline.header.export)
+    dialog = await opened(window, ExportDialog, until)
+    dialog.scopes[-1].click()
+    click(dialog.formats.buttons[file_format])
+    dialog.has_periodic.setChecked(True)
+    dialog.path.setText(str(path))
+    await until(dialog.write.isEnabled)
+    click(dialog.write)
+    await until(lambda: not window.findChildren(ExportDialog))
+    return path.read_text("utf-8-sig")  # noqa: ASYNC240 - a small file
+
+
+async def test_export_has_each_field_of_each_message(
+    guide: GuideServer, host: WindowHost, until: Until, tmp_path: Path
+) -> None:
+    window = host.window
+    await push_examples(guide, window, until)
+
+    _meta, *events = map(json.loads, (await export(window, Format.EVENTS, tmp_path / "a.jsonl", until)).splitlines())
+    exported = {event["type"]: event for event in reversed(events)}
+    for message_type, data in EXAMPLES.items():
+        assert exported[message_type]["timestamp"] == TIMESTAMP
+        assert exported[message_type]["data"].items() >= data.items()
+
+    log = await export(window, Format.LOG, tmp_path / "a.log", until)
+    logged = {message["type"]: message for message in (json.loads(line[20:]) for line in log.splitlines()[::-1])}
+    assert {message_type: logged[message_type]["data"] for message_type in EXAMPLES} == EXAMPLES
+    assert logged["state_change"]["node"] == "node1"
+
+    rows = csv.DictReader((await export(window, Format.CSV, tmp_path / "a.csv", until)).splitlines())
+    summaries = {row["type"]: plain(row["summary"]) for row in rows}
+    assert summaries.keys() >= EXAMPLES.keys()
+    assert summaries["state_change"] == "Follower → Leader, term 6"
