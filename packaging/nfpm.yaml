@@ -9,7 +9,7 @@ priority: optional
 maintainer: The Helios Desktop authors <helios-desktop@localhost>
 license: MIT
 description: |
-  Monitor for etcd and Helios clusters
+  Monitor for Helios and etcd clusters
   Shows the health, leader and history of a cluster, live or from a recording,
   and what happened before a failure. Includes a recorder that also sends
   alerts, and a demo server.

@@ -9,8 +9,8 @@
   <developer_name>The Helios Desktop authors</developer_name>
   <description>
     <p>
-      Helios Desktop monitors etcd and Helios clusters, and reads etcd's logs. It shows the health and the leader,
-      what changed and when, and the state at the time of a failure.
+      Helios Desktop monitors Helios clusters, with status panels, latency graphs and an event timeline.
+      It also watches etcd, and reads its logs.
     </p>
     <ul>
       <li>All data is recorded and can be replayed in the same window</li>

@@ -197,7 +197,7 @@ main(sys.argv[1:])
 @needs_qt
 def test_window_uses_only_bundled_fonts(tmp_path: Path) -> None:
     code, out, _ = run(["-c", PRINT_HEADLINE_AND_FONTS], {"QT_QPA_PLATFORM": "offscreen"}, tmp_path)
-    assert (code, out) == (0, "Watch a Raft cluster\n['Inter']\n")
+    assert (code, out) == (0, "Watch a Helios cluster\n['Inter']\n")
 
 
 @needs_qt

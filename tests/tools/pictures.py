@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import QPoint, QRect, QSettings
-from PySide6.QtGui import QPixmap
+from PySide6.QtGui import QPainter, QPixmap
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.cli.terminal.page import Choices
@@ -156,6 +156,18 @@ async def explained(window: MainWindow) -> QPixmap:
     return window.grab()
 
 
+async def subscriptions(window: MainWindow) -> QPixmap:
+    """The whole window with the subscription toggles, which are a window of their own."""
+    button = window.panels.header.subscriptions
+    button.open()
+    await settle(window)
+    picture = window.grab()
+    with QPainter(picture) as painter:
+        painter.drawPixmap(window.mapFromGlobal(button.popover.mapToGlobal(QPoint())), button.popover.grab())
+    button.popover.close()
+    return picture
+
+
 async def terminal(window: MainWindow) -> QPixmap:
     """The same cluster in the terminal view, with the last minute."""
     assert window.view.source is not None
@@ -197,6 +209,7 @@ _GRAPHS: Final = partial(panels, keys=("header", "nodes", "charts"))
 
 PICTURES: Final[dict[str, DocsPicture]] = {
     "window": DocsPicture(stopped, explained, LARGE_PX),
+    "subscriptions": DocsPicture(recovered, subscriptions),
     "live": DocsPicture(recovered),
     "etcd-slow-disk": DocsPicture(slow_disk, explained, LARGE_PX),
     "terminal": DocsPicture(slow_disk, terminal),

@@ -88,12 +88,13 @@ window_options: Final = shared.combined(
 )
 @optional_source_argument
 def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, int]:
-    """Monitor etcd and Helios clusters: who is leader, what went wrong, and why.
+    """Monitor a Helios cluster: status panels, latency graphs and an event timeline.
 
-    It shows a live cluster, a recording or etcd's log files in a window, or in the terminal if there is no display.
+    It opens a window, or runs in the terminal if there is no display. It also shows recordings, etcd and etcd's logs.
 
     \b
     Examples:
+      helios-desktop                              the start page
       helios-desktop --demo                       a simulated cluster
       helios-desktop node1:8080 --user admin      a Helios gateway
       helios-desktop ssh://admin@cp1              a live etcd, over SSH
