@@ -35,16 +35,19 @@ def is_counter(metric: Metric) -> bool:
     return metric.type in ("counter", "histogram", "summary")
 
 
-def is_reporting(observer: ObserverState) -> bool:
+def is_reporting(observer: ObserverState, now_ns: int) -> bool:
     """Return whether a server would report a change, so that the last values that it pushed are the present ones."""
-    is_silent = observer.is_stale and observer.topics[Topic.STATUS].requested
-    return observer.opened_ns is not None and observer.report.stopped is None and not is_silent
+    if observer.opened_ns is None or observer.report.stopped is not None:
+        return False
+    # The guide does not promise a status when a connection opens.
+    is_status_due = observer.topics[Topic.STATUS].requested and now_ns - observer.opened_ns > observer.stale_after_ns
+    return not (observer.is_stale and is_status_due)
 
 
 def has_present_metrics(observer: ObserverState, now_ns: int) -> bool:
     """Return whether the last metrics of an observer still say something about the present."""
     metrics = observer.report.metrics
-    if metrics is None or not is_reporting(observer) or not observer.topics[Topic.CUSTOM_METRICS].requested:
+    if metrics is None or not is_reporting(observer, now_ns) or not observer.topics[Topic.CUSTOM_METRICS].requested:
         return False
     return observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS
 

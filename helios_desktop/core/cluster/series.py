@@ -63,7 +63,7 @@ _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "counter": Topic.CUSTOM_METRICS,
 }
 """The subscription that each kind of series needs. While it is turned off, the series gets no samples."""
-_FROM_THE_LEADER: Final = ("rpc", "peer", "commit_rate")
+_FROM_THE_LEADER: Final = ("rpc", "peer")
 _VALID_S: Final[Mapping[SeriesKind, float]] = {
     "round_trip": ROUND_TRIP_VALID_S,
     "rpc_range": _MISSED_PERIODS * STATUS_PERIOD_S,
@@ -343,7 +343,7 @@ class SeriesStore:
         has_status = status is not None and status is not last_status
         if known is not None and observer.report.measurements is not known.report.measurements:
             self._add_measured(after, observer, observation.received_ns)
-        if has_latency and observer is _find_range_reporter(after):
+        if has_latency and observer is (_find_range_reporter(after) or observer):
             self._add_ranges(after, observer)
         if not (has_latency or has_status):
             return
@@ -356,8 +356,8 @@ class SeriesStore:
         if latency is not None and has_latency:
             previous = Latency() if last_latency is None else last_latency.value
             self._add_latency(after, observer, key_observer, (previous, latency.value), observation.received_ns)
-        if has_status and known is not None:
-            self._add_commit_rate(after, known, observer, key_observer)
+        if has_status and known is not None and (is_leader or observer is _find_stand_in(after)):
+            self._add_commit_rate(after, known, observer)
 
     def _add_latency(
         self, state: ClusterState, observer: ObserverState, key_observer: str, last: tuple[Latency, Latency], at_ns: int
@@ -398,9 +398,7 @@ class SeriesStore:
             for peer, round_trip_ms in observer.report.measurements[-1].round_trips_ms:
                 self._append(SeriesKey("round_trip", peer, "value"), round_trip_ms, state, observer, at_ns)
 
-    def _add_commit_rate(
-        self, state: ClusterState, before: ObserverState, after: ObserverState, key_observer: str
-    ) -> None:
+    def _add_commit_rate(self, state: ClusterState, before: ObserverState, after: ObserverState) -> None:
         previous, first, last = before.report.status, before.commit_sample, after.commit_sample
         if previous is None or previous.observation.epoch != after.epoch or first is None or last is None:
             return
@@ -408,7 +406,7 @@ class SeriesStore:
         is_valid = is_rate_interval(after, passed_ns) and passed_ns <= _MISSED_PERIODS * STATUS_PERIOD_NS
         # The index falls if the node restarted.
         if is_valid and last.value >= first.value:
-            key = SeriesKey("commit_rate", "", "value", key_observer)
+            key = SeriesKey("commit_rate", "", "value")
             self._append(key, (last.value - first.value) * NS / passed_ns, state, after, last.at_ns)
 
     def _add_term(self, state: ClusterState, now_ns: int) -> None:
@@ -529,7 +527,7 @@ def _find_range_reporter(state: ClusterState) -> ObserverState | None:
         observer
         for observer in state.observers.values()
         if observer.report.latency is not None and observer.report.latency.at_ns >= off_ns
-        if _ranges(observer) and is_reporting(observer)
+        if _ranges(observer) and is_reporting(observer, state.now_ns)
     )
     return min(reporters, key=lambda observer: (not observer.report.has_role(Role.LEADER), observer.name), default=None)
 
@@ -554,6 +552,14 @@ def _last_off_ns(state: ClusterState, topic: Topic | None) -> float:
     """Return until when a topic was last turned off: infinity while it is, minus infinity if it never was."""
     spans = off_spans(state, topic) if topic is not None and state.off_spans else None
     return (spans[-1].until_ns or math.inf) if spans else -math.inf
+
+
+def _find_stand_in(state: ClusterState) -> ObserverState | None:
+    """Return the server whose commits are drawn while the leader reports none: the first one that is current."""
+    current = (
+        observer for observer in state.observers.values() if not observer.is_stale and not observer.report.stopped
+    )
+    return next(current, None)
 
 
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:

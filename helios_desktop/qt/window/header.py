@@ -97,6 +97,8 @@ class Header(QWidget):
         self.sign_in = FlatButton("Sign in")
         self.is_explained: Callable[[], bool] = lambda: False
         """Returns whether the page that *Why?* opens is already shown."""
+        self.is_zoomed: Callable[[], bool] = lambda: False
+        """Returns whether the graphs show a time range that does not follow the present."""
         self._actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
         self._build()
         view.source_changed.connect(self._on_source_changed)
@@ -140,6 +142,11 @@ class Header(QWidget):
     @property
     def _is_past(self) -> bool:
         return self._view.is_replay or self._view.is_past_incident
+
+    @property
+    def follows_present(self) -> bool:
+        """Whether the button `pause` pauses. Otherwise it leads back to the present."""
+        return not (self._is_past or self._view.is_paused or self.is_zoomed())
 
     @property
     def _own_live(self) -> ClusterSource | None:
@@ -199,7 +206,7 @@ class Header(QWidget):
         self.time.setVisible(self._is_past or view.is_paused)
         # With an incident, it is above the lanes.
         self.domain.show_line(view.names.label if is_wide and view.story is None else "")
-        self.pause.setAccessibleName("" if self._is_past or view.is_paused else "Pause the view")
+        self.pause.setAccessibleName("Pause the view" if self.follows_present else "")
         if view.story is not None and view.is_past_incident:
             self._show_past_incident(view.story, environment, is_wide=self.width() >= _DATE_FROM_PX)
         elif view.is_replay:
@@ -218,7 +225,7 @@ class Header(QWidget):
             is_live = connections.level is Health.HEALTHY
             text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
-            self.pause.show_parts("Pause", "pause")
+            self.pause.show_parts(*(("Go live", "play") if self.is_zoomed() else ("Pause", "pause")))
         present = self._present
         if present is not None or self._is_past:
             self.live.show_parts("" if present is None else f"Now: {view.names.shorten(present.headline)}", "")

@@ -492,9 +492,7 @@ class MainWindow(QMainWindow):
         self.view.incident_requested.connect(self.show_incident)
         self.history_controller.history.incidents = self.panels.timeline.incidents.known
         header = self.panels.header
-        header.pause.clicked.connect(
-            lambda: self.go_live() if self.view.is_paused or self.view.is_replay else self.pause()
-        )
+        header.pause.clicked.connect(lambda: self.pause() if header.follows_present else self.go_live())
         self.commands.explain(header.pause, "view.hold")
         self.commands.explain(header.search, "palette.open")
         header.search.clicked.connect(self.command_controller.palette.open)

@@ -262,6 +262,7 @@ class Panels(QWidget):
             self.side.add(key, page)
         self.header.add_demo_buttons(self.faults, self.demo.leader)
         self.header.is_explained = lambda: self.side.is_open("why")
+        self.header.is_zoomed = lambda: self.charts.range.selected is not None
         column = QVBoxLayout(self._main)
         column.setContentsMargins(0, 10, 0, 0)
         column.setSpacing(0)
@@ -297,6 +298,7 @@ class Panels(QWidget):
         for changed in (self.charts.range.changed, self.charts.updated, view.appearance_changed):
             changed.connect(lambda: range_menu.show_range(view.times))
         range_menu.show_range(view.times)
+        self.charts.range.changed.connect(self.header.refresh)
         self.charts.heights_changed.connect(self._share_height)
         self.charts.range_selected.connect(self._filter_time)
         self.charts.event_activated.connect(self.seek)

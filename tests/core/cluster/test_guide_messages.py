@@ -107,3 +107,20 @@ def test_topics_that_stay_silent_are_not_requested_over_rest() -> None:
     guide = Guide()
     guide.run(120)
     assert not messages_to_poll(guide.state, guide.observer(GATEWAY), guide.now_ns)
+
+
+def test_messages_before_the_first_status_are_drawn() -> None:
+    scene = Scene()
+    scene.live(GATEWAY)
+    for message_type in ("latency", "custom_metrics"):
+        scene.frame(GATEWAY, message_type, EXAMPLES[message_type])
+    assert {key.name for key in scene.series.keys()} == {"append_entries", "request_count"}  # noqa: SIM118 - no mapping
+
+
+def test_commit_rate_continues_after_the_node_steps_down() -> None:
+    guide = Guide()
+    guide.run(10)
+    guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
+    guide.run(30)
+    (series,) = (series for key, series in guide.series.items() if key.kind == "commit_rate")
+    assert series.last_s == guide.now_ns / NS - 5

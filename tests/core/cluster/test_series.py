@@ -255,13 +255,13 @@ def test_new_leader_begins_a_new_segment() -> None:
     assert breaks(scene.series.get(RATE)) == [15]
 
 
-def test_values_of_a_follower_without_a_leader_have_their_own_series() -> None:
+def test_values_of_a_follower_stand_in_without_a_leader() -> None:
     scene = Scene()
     scene.live("node2")
     for commit in (100, 150):
         scene.status("node2", commit=commit)
         scene.wait(5)
-    assert rates(scene) == [SeriesKey("commit_rate", "", "value", "node2")]
+    assert rates(scene) == [RATE]
 
 
 def test_key_without_samples_has_no_series() -> None:

@@ -61,14 +61,12 @@ def test_time_after_the_last_rate_is_a_gap_once_a_sample_is_overdue() -> None:
     assert (longest_gap_s(times_s, 5, 11), longest_gap_s(times_s, 5, 29)) == (0, 20)
 
 
-def test_rates_of_a_follower_are_not_connected_across_those_of_the_leader() -> None:
+def test_rates_of_a_follower_are_not_connected_to_those_of_the_leader() -> None:
     cluster = PolledCluster(calm_s=3, connecting="a")
     cluster.connect("a")
     cluster.run(8)
     cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)
     cluster.run(3)
-    standing_in, led = cluster.series.get(SeriesKey("commit_rate", "", "value", "b:1")), cluster.series.get(RATE)
-    assert standing_in is not None
-    assert led is not None
-    assert standing_in.times_s[0] < led.times_s[0]
-    assert [at_s > led.last_s for at_s in standing_in.breaks_s] == [True]
+    series = cluster.series.get(RATE)
+    assert series is not None
+    assert len(series.breaks_s) == 2, "a follower, the leader, and a follower again"

@@ -82,7 +82,7 @@ async def test_members_that_only_the_front_reaches_are_watched_through_it(
 async def test_cluster_whose_list_the_proxy_hides_is_not_called_healthy(create_cluster: Callable[..., Cluster]) -> None:
     cluster = create_cluster()
     async with through(HIDING_PROXY, cluster) as (monitor, _process):
-        await until(lambda: "The proxy hides the member list" in monitor.state.health.text)
+        await until(lambda: "hides the member list" in monitor.state.health.text)
         health = monitor.state.health
     assert (health.level, health.tolerance, len(health.members)) == (Health.UNKNOWN, None, 3)
     assert health.leader is not None

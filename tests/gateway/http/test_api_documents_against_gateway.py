@@ -36,6 +36,7 @@ NOT_ALWAYS_MEASURED: Final = {
     "latency": {"aggregated", "peers"},
     "uptime": {"total_sessions", "total_uptime"},
     "snapshot": {"term", "size_bytes", "duration_ms"},
+    "error": {"node_stopped"},
 }
 """The fields that a real cluster can lack."""
 WRONG: Final = (None, True, 1.5, "text", [None], {"other": None})

@@ -29,7 +29,7 @@ GUIDE_DATA = {
     "peer_change": {"event_type": str, "peer_id": str, "peer_address": str},
     "uptime": {"current_uptime": str, "total_sessions": int, "total_uptime": str},
     "snapshot": {"index": int, "term": int, "size_bytes": int, "duration_ms": int},
-    "error": {"error": str},
+    "error": {"error": str, "node_stopped": bool},
 }
 GUIDE_DATA["status_update"] = GUIDE_DATA["status"]
 QUICK = Limits(status_s=0.05, latency_s=0.05, uptime_s=0.05, sweep_s=0.02)
