@@ -81,7 +81,12 @@ def create_app(
     paths: see `Gateway.paths`
     """
     app = web.Application(
-        middlewares=[_admission(access, health), _counting(access, client_limits), _errors],
+        middlewares=[
+            http_protocol.track_requests,
+            _admission(access, health),
+            _counting(access, client_limits),
+            _errors,
+        ],
         client_max_size=client_limits.limits.body_bytes,
     )
     login_routes = LoginRoutes(auth, access, client_limits)

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from typing import Any, Final, Protocol
 
 from aiohttp import StreamReader, hdrs, web
+from aiohttp.typedefs import Handler
 
 from helios_desktop.core.model.json_codec import encode
 from helios_gateway.logs import REQUEST_LOG, AccessLog
@@ -25,6 +26,7 @@ _HANDLER_OPTIONS: Final[dict[str, Any]] = {
 }
 """Options of aiohttp's `RequestHandler`; times are in seconds."""
 _EMPTY_LINE: Final = b"\r\n\r\n"
+"""It ends a header, and a chunked body."""
 
 
 def text(status: int, message: str) -> web.Response:
@@ -71,12 +73,12 @@ class ByteReader(Protocol):
 class HttpConnection(web.RequestHandler):
     """An HTTP connection, until it becomes a WebSocket. It has stricter timeouts than aiohttp's.
 
-    Only private attributes of aiohttp show when a header is complete, so its version has an upper bound.
+    The application needs the middleware `track_requests`, which shows when a header is complete.
 
     header_s:          time limit for each request header; for the first one from the connection, for others from the
-        first byte
+        first byte, or from the previous response
     response_s:        a client that does not read a response for this long is disconnected
-    on_header_timeout: called if a header exceeds its limit and no other request is being answered
+    on_header_timeout: called if a header exceeds its limit
     on_close:          called when the connection is closed
     """
 
@@ -84,11 +86,13 @@ class HttpConnection(web.RequestHandler):
         "_body",
         "_header_s",
         "_header_timer",
+        "_is_busy",
         "_is_ignoring",
         "_is_socket",
         "_on_close",
         "_on_header_timeout",
         "_response_s",
+        "_trailing_bytes",
         "_write_timer",
     )
 
@@ -106,7 +110,9 @@ class HttpConnection(web.RequestHandler):
         self._on_header_timeout = on_header_timeout
         self._on_close = on_close
         self._is_socket = False
+        self._is_busy = False
         self._is_ignoring = False
+        self._trailing_bytes = 0  # received since the last empty line
         self._body: StreamReader | None = None
         self._header_timer: asyncio.TimerHandle | None = None
         self._write_timer: asyncio.TimerHandle | None = None
@@ -117,25 +123,31 @@ class HttpConnection(web.RequestHandler):
         self._start_header_timer()
 
     def data_received(self, data: bytes) -> None:
-        """Parse requests. If a header is incomplete, start its time limit: aiohttp alone would wait for 75 s."""
+        """Parse requests. If the data begins a header, start its time limit: aiohttp alone would wait for 75 s."""
         if self._is_ignoring:
             return
-        if self._is_socket:
-            super().data_received(data)
-            return
-        requests = self._request_count
-        body_bytes = 0 if self._body is None else self._body.total_bytes
+        if not self._is_socket:
+            _before, found, rest = data.rpartition(_EMPTY_LINE)
+            self._trailing_bytes = len(rest) + (0 if found else self._trailing_bytes)
+            if not self._is_busy and (self._body is None or self._body.is_eof()):
+                self._start_header_timer()
         super().data_received(data)
-        if self._request_count > requests:
-            self._stop_header_timer()
-            self._body = self._messages[-1][1]
-            body_bytes = 0
-        if (
-            self._body is not None
-            and self._body.is_eof()
-            and _has_partial_header(data, self._body.total_bytes - body_bytes)
-        ):
+
+    def begin_request(self, request: web.BaseRequest) -> None:
+        """Stop the time limit, because the header is complete."""
+        self._stop_header_timer()
+        self._is_busy, self._body = True, request.content
+
+    async def finish_response(
+        self, request: web.BaseRequest, resp: web.StreamResponse, start_time: float | None
+    ) -> tuple[web.StreamResponse, bool]:
+        """Send the response, and start the time limit if a part of the next header has already arrived."""
+        result = await super().finish_response(request, resp, start_time)
+        self._is_busy = False
+        has_more = request.content.is_eof() and self._trailing_bytes > (request.content_length or 0)
+        if has_more and not self._is_socket and self.transport is not None:
             self._start_header_timer()
+        return result
 
     def ignore_rest(self) -> None:
         """Discard all further data until the connection is closed."""
@@ -200,11 +212,7 @@ class HttpConnection(web.RequestHandler):
 
     def _expire_header(self) -> None:
         self._header_timer = None
-        if self._waiter is None:
-            # The previous request is still being answered. Close the connection after that.
-            self.close()
-        else:
-            self._on_header_timeout(self)
+        self._on_header_timeout(self)
 
     def _stop_write_timer(self) -> None:
         if self._write_timer is not None:
@@ -212,11 +220,9 @@ class HttpConnection(web.RequestHandler):
             self._write_timer = None
 
 
-def _has_partial_header(data: bytes, body_bytes: int) -> bool:
-    """Return whether the data after a complete request starts another one, whose header is incomplete.
-
-    body_bytes: how many bytes of `data` belong to the body of the complete request
-    """
-    rest = data[: len(data) - body_bytes]
-    # Headers and chunked bodies both end with an empty line.
-    return bool(rest.strip(b"\r\n")) and not rest.endswith(_EMPTY_LINE) and not data.endswith(_EMPTY_LINE)
+@web.middleware
+async def track_requests(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Let the connection know that a request has begun."""
+    if isinstance(request.protocol, HttpConnection):
+        request.protocol.begin_request(request)
+    return await handler(request)
