@@ -2,7 +2,8 @@
 # make-venv.sh PURPOSE FOLDER LOCK: adds to a virtual environment what it lacks for a purpose. Called by the Makefile.
 #   server  both programs without Qt
 #   demo    the app without the gateway's extras; with Qt only if a window can be shown
-#   test    all of LOCK, of which the app's packages are a part
+#   test    the app, and what the quick tests need
+#   check   all of LOCK, of which the other packages are a part
 # Prints one message per problem; everything else goes to build/setup.log.
 set -eu
 cd "$(dirname "$0")/.."
@@ -32,7 +33,7 @@ same() { [ -f "$1" ] && [ "$(cat "$1")" = "$2" ]; }
 pip_install() { "$venv/bin/python" -m pip install --disable-pip-version-check --quiet --no-deps "$@" >>"$log" 2>&1; }
 
 # With the patch release, because each has bugs of its own.
-locked=$("$python" -c 'import sys; print(sys.version_info[:3])')$(cat "$lock" packaging/app.lock | cksum)
+locked=$("$python" -c 'import sys; print(sys.version_info[:3])')$(cat "$lock" packaging/app.lock packaging/test.lock | cksum)
 if ! same "$venv/.locked" "$locked"; then
     rm -rf "$venv"
     "$python" -m venv "$venv" >>"$log" 2>&1 || fail "Python cannot create a virtual environment: $(tail -n 1 "$log") (details in $log)"
@@ -46,7 +47,8 @@ if [ ! -f "$part" ]; then
     [ -n "$qt" ] && filter=/dev/null || filter=packaging/without-qt.sed
     compile=--compile
     case $purpose in
-    test) cat "$lock" ;;
+    check) cat "$lock" ;;
+    test) cat packaging/test.lock ;;
     server) sed -f $filter packaging/app.lock ;;
     demo)
         sed -f $filter -e '/^nats-py==/,/[^\\]$/d' -e '/^uvloop==/,/[^\\]$/d' packaging/app.lock

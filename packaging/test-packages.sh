@@ -1,6 +1,6 @@
 #!/bin/bash
 # Tests the packages in dist/: each is installed into a clean Debian, run, upgraded from an older version, and removed.
-# Called by `make package-test`, as root. PARTS selects what is tested; the last lines of this file list them.
+# Called by `python -m tests.tools check-packages`, as root. PARTS selects what is tested; the last lines of this file list them.
 #
 # It runs in its own mount and process namespaces, so that all mounts and processes end with it.
 set -euo pipefail
@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 fail() { echo "package-test: $*" >&2; exit 1; }
 
 if [ -z "${IN_NAMESPACE:-}" ]; then
-    [ "$(id -u)" = 0 ] || fail "must run as root: sudo make package-test"
+    [ "$(id -u)" = 0 ] || fail "must run as root: sudo packaging/test-packages.sh"
     for tool in debootstrap rpm Xvfb unshare systemd-nspawn; do
         command -v "$tool" >/dev/null ||
             fail "$tool is missing: apt-get install debootstrap rpm xvfb util-linux systemd-container"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs all tests on each of the given Python versions. Called by `make test-pythons`.
+# Runs all tests on each of the given Python versions.
 set -eu
 cd "$(dirname "$0")/.."
 for version in "$@"; do
@@ -12,5 +12,6 @@ for version in "$@"; do
         }
     fi
     echo "Testing with $("$python" --version)"
-    make suite "VENV=build/venv$version" "PYTHON=$python"
+    PYTHON=$python packaging/make-venv.sh check "build/venv$version"
+    "build/venv$version/bin/pytest" --tier all
 done

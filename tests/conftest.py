@@ -11,8 +11,12 @@ from hypothesis import HealthCheck, settings
 
 from helios_desktop.core.journal import schema
 from helios_desktop.core.system.system_libraries import missing_libraries
-from tests.examples import HAS_MUTANTS, IS_FUZZING
+from tests.examples import IS_FUZZING
 from tests.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
+
+pytest_plugins = ["tests.starvation", "tests.tiers"]
+# Rewriting the assertions takes two thirds of the collection, unless the result may be saved.
+sys.dont_write_bytecode = False
 
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
     # By default, the screen of this platform has 800 × 800 pixels, which is too small for the window.
@@ -20,9 +24,8 @@ if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
 
 _common = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("suite", _common, derandomize=True, max_examples=50)
-settings.register_profile("mutants", _common, derandomize=True, max_examples=10)
 settings.register_profile("fuzz", _common, max_examples=5_000)
-settings.load_profile("fuzz" if IS_FUZZING else "mutants" if HAS_MUTANTS else "suite")
+settings.load_profile("fuzz" if IS_FUZZING else "suite")
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
@@ -38,10 +41,34 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(line, yellow=True)
 
 
+def pytest_collection() -> None:
+    """Collecting tests makes millions of objects, and little garbage."""
+    gc.disable()
+
+
 def pytest_collection_finish() -> None:
     """Leave what stays for good, thousands of tests among it, out of each later search for cycles."""
+    gc.freeze()
+    gc.enable()
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _small_heap() -> Iterator[None]:
+    """The same for what a module has imported or cached, so that `_no_leaks` stays cheap."""
+    yield
     gc.collect()
     gc.freeze()
+
+
+@pytest.fixture(autouse=True)
+def _no_leaks(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Collect the garbage of a test, so that the warning about an unclosed socket fails it, and not a later one."""
+    yield
+    request.node.funcargs.clear()
+    for name in ("last_value", "last_traceback", "last_exc"):  # they keep the variables of a failed test
+        vars(sys).pop(name, None)
+    gc.collect()
+    gc.enable()  # see `tests/qt/conftest.py`
 
 
 @pytest.fixture(autouse=True)

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 from typing import Final, NoReturn
 
 import pytest
@@ -12,8 +13,8 @@ from helios_desktop.core.system.system_libraries import install_command, missing
 
 QT: Final = "Qt's libraries"
 ROOT_RIGHTS: Final = "root"
-_TARGETS: Final = {"etcd": "etcd", "NATS": "nats", "Prometheus": "prometheus"}
-"""The servers that `make` downloads, and their targets."""
+_SERVERS: Final = frozenset({"etcd", "NATS", "Prometheus"})
+"""What `packaging/get-servers.sh` downloads."""
 _PACKAGES: Final = {
     "appstreamcli": ("appstream",) * 3,
     "dbus-daemon": ("dbus-daemon", "dbus-daemon", "dbus"),
@@ -28,9 +29,19 @@ _PACKAGES: Final = {
 _MISSING: Final = re.compile(r"Missing: (.+?)\. ")
 
 
+def find_server(package: str, program: str) -> str:
+    """Return the path of a program of "etcd", "nats" or "prometheus", or "" if it is not installed.
+
+    A variable such as HELIOS_ETCD names its folder. Without it, `packaging/get-servers.sh` comes first, then PATH.
+    """
+    unpacked = Path(__file__).parents[1] / "build" / package / "usr"
+    folders = os.pathsep.join([str(unpacked / "bin"), str(unpacked / "sbin"), *os.get_exec_path()])
+    return shutil.which(program, path=os.environ.get(f"HELIOS_{package.upper()}") or folders) or ""
+
+
 def missing(*names: str) -> str:
     """Return the reason to skip a test that needs these programs, in the form that `skipped_line` reads."""
-    return f"Missing: {', '.join(names)}. See docs/contributing/index.md."
+    return f"Missing: {', '.join(names)}. See CONTRIBUTING.md."
 
 
 def skip_unless_ci(reason: str) -> NoReturn:
@@ -65,12 +76,11 @@ def skipped_line(reasons: Iterable[str]) -> str:
     if not found:
         return ""
     names = sorted(found, key=lambda name: (name != QT, name.lower()))
-    programs = [name for name in names if name not in (QT, ROOT_RIGHTS, *_TARGETS)]
+    programs = [name for name in names if name not in (QT, ROOT_RIGHTS, *_SERVERS)]
     packages = [*missing_libraries().values()] if QT in names else []
     packages += [package_here(_PACKAGES.get(name, (name, name, name))) for name in programs]
-    targets = [_TARGETS[name] for name in names if name in _TARGETS]
-    commands = [f"make {' '.join(targets)}"] if targets else []
+    commands = ["packaging/get-servers.sh"] if found & _SERVERS else []
     commands += [install_command(packages)] if packages else []
     how = [f"To get them: {' && '.join(commands)}"] if commands else []
-    as_root = ["Those that need root run with “sudo make test”."] if ROOT_RIGHTS in names else []
+    as_root = ["Those that need root run with “sudo make check”."] if ROOT_RIGHTS in names else []
     return " ".join([f"Skipped the tests that need {', '.join(names)}.", *as_root, *how])

@@ -16,8 +16,8 @@ LOG = "build/setup.log"
 
 
 def main(purpose: str) -> str | None:
-    """Check the system for `server`, `demo`, `test` or `package`. Return the error, or None."""
-    if platform := {"test": "offscreen", "package": "xcb"}.get(purpose):
+    """Check the system for `server`, `demo`, `test`, `check` or `package`. Return the error, or None."""
+    if platform := {"test": "offscreen", "check": "offscreen", "package": "xcb"}.get(purpose):
         os.environ["QT_QPA_PLATFORM"] = platform
     wants_qt = purpose != "server" and has_display()
 

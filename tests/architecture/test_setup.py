@@ -43,7 +43,9 @@ def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version
     assert f"3.11 to 3.14; found Python {version}" in done.stderr
 
 
-@pytest.mark.parametrize("name", ["requirements.lock", "packaging/app.lock", "packaging/tools.lock"])
+@pytest.mark.parametrize(
+    "name", ["requirements.lock", "packaging/app.lock", "packaging/test.lock", "packaging/tools.lock"]
+)
 def test_the_lock_is_by_hash_and_names_no_index(name: str) -> None:
     lock = (ROOT / name).read_text()
     pins = re.findall(r"^[A-Za-z0-9._-]+==\S+", lock, re.MULTILINE)
@@ -69,7 +71,7 @@ def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch:
     assert skipped_line(["Skipped: this machine has no IPv6"]) == ""
     assert skipped_line([missing("jq", "ssh"), missing("etcd"), missing("jq")]) == (
         "Skipped the tests that need etcd, jq, ssh. "
-        "To get them: make etcd && sudo dnf install --assumeyes jq openssh-clients"
+        "To get them: packaging/get-servers.sh && sudo dnf install --assumeyes jq openssh-clients"
     )
 
 
@@ -105,19 +107,10 @@ def test_ci_runs_the_test_command_of_the_readme() -> None:
     assert os.access(ROOT / ".ci" / "run", os.X_OK)
 
 
-@pytest.mark.parametrize(("failing", "code"), [("etcd", 2), ("nats", 2), ("nothing", 0)])
-def test_ci_fails_if_a_server_cannot_be_downloaded(tmp_path: Path, failing: str, code: int) -> None:
-    tools = tools_in(tmp_path, "dirname", "sort", "head", "cut")
-    scripts = {
-        "make": f'case "$*" in *{failing}*) exit 2;; esac; echo "$* $CI"',
-        "id": "echo 1000",
-        "python3": "echo 3.11.2 /python",
-    }
-    for name, script in scripts.items():
-        (tools / name).write_text(f"#!/bin/sh\n{script}\n")
-        (tools / name).chmod(0o755)
-    done = subprocess.run(["/bin/sh", ROOT / ".ci" / "run"], env={"PATH": str(tools)}, capture_output=True, text=True)
-    assert (done.returncode, "test true" in done.stdout) == (code, code == 0)
+def test_the_quick_tests_install_neither_sphinx_nor_mypy() -> None:
+    pattern = re.compile(r"^(sphinx|mypy)==", re.MULTILINE)
+    assert set(pattern.findall((ROOT / "requirements.lock").read_text())) == {"mypy", "sphinx"}
+    assert pattern.findall((ROOT / "packaging" / "test.lock").read_text()) == []
 
 
 @pytest.mark.parametrize(("ci", "outcome"), [("true", pytest.fail.Exception), ("", pytest.skip.Exception)])

@@ -7,9 +7,11 @@ from typing import Final
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 TESTS: Final = Path(__file__).parents[1]
 LEAST_S: Final = 30
-MEASURES: Final = ("benchmarks", "gallery", "monkey", "mutation")
+MEASURES: Final = ("benchmarks", "gallery", "monkey")
 """Programs that are no tests."""
 
 

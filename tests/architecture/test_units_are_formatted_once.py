@@ -7,6 +7,8 @@ from typing import Final
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 ROOT: Final = Path(__file__).parents[2]
 # The rest of the gateway writes only logs and protocol errors, which are ASCII.
 SOURCES: Final = [*(ROOT / "helios_desktop").rglob("*.py"), ROOT / "server/helios_gateway/recorder/overview.py"]

@@ -6,6 +6,8 @@ from typing import Final
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 ROOT: Final = Path(__file__).parents[2]
 PAGES: Final = ("*.md", "docs/**/*.md", "packaging/linux/*", "helios_desktop/cli/**/*.py")
 SOURCES: Final = ("helios_desktop/**/*.py", "server/**/*.py", "packaging/**/*.py", "packaging/*.sh", "packaging/*file")

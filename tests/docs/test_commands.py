@@ -23,6 +23,8 @@ from tests.core.sources.etcd.logs.real_logs import real_lines
 from tests.e2e.conftest import own_gateway
 from tests.programs import needs
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["own_gateway"]  # a fixture
 
 ROOT: Final = Path(__file__).parents[2]

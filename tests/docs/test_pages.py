@@ -12,6 +12,8 @@ from helios_desktop.core.sources.failures import explain
 from tests.docs.pages import DOCS, PAGES
 from tests.docs.troubleshooting import GROUPS
 
+pytestmark = pytest.mark.slow
+
 MAX_PICTURE_BYTES = 2_500_000
 
 

@@ -7,6 +7,8 @@ import pytest
 from helios_desktop.core.cluster.rules import RULES
 from tests.docs.rules import MIXIN_ALERTS, counterparts, fires
 
+pytestmark = pytest.mark.slow
+
 
 def test_each_rule_says_when_it_fires() -> None:
     assert [rule.name for rule in RULES.values() if not fires(rule)] == []

@@ -6,10 +6,13 @@ import tomllib
 from typing import Final
 
 import msgspec
+import pytest
 
 from helios_gateway.config.schema import Config
 from helios_gateway.http.asyncapi import CLOSE_CODES
 from tests.docs.pages import DOCS
+
+pytestmark = pytest.mark.slow
 
 TEXT: Final = "".join(page.read_text("utf-8") for page in DOCS.rglob("*.md"))
 

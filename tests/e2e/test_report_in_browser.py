@@ -27,6 +27,8 @@ from helios_gateway.demo.fault_client import DemoClient
 from tests.core.export.reported import Element, read_page
 from tests.gateway.http.browser import find_chromium
 
+pytestmark = pytest.mark.real_server
+
 MEASURE = """<!DOCTYPE html><title>measuring</title>
 <iframe src="{url}" style="width:{width}px;height:800px;border:0"></iframe>
 <script>

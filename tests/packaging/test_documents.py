@@ -13,6 +13,8 @@ from helios_packaging import documents
 from helios_packaging.documents import DESKTOP, GATEWAY, commands
 from tests.programs import missing
 
+pytestmark = pytest.mark.slow
+
 TYPED = [
     (f"{DESKTOP} ta", "tail"),
     (f"{DESKTOP} tail --fo", "--for"),

@@ -1,4 +1,4 @@
-"""The files of the packages match the program. `make package-test` tests the packages themselves."""
+"""The files of the packages match the program. `tests.tools check-packages` tests the packages themselves."""
 
 import re
 import shlex
@@ -43,6 +43,8 @@ from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
 from tests.cli.terminal.played import PlayedMonitor
+
+pytestmark = pytest.mark.slow
 
 async def use():
     async with TerminalView(Moments(PlayedMonitor()), Choices(), ["漢字"], is_ascii=False).run_test() as pilot:
@@ -112,6 +114,7 @@ def test_packages_use_the_tested_dependency_versions() -> None:
     tested, locks = pins(ROOT / "requirements.lock"), ROOT / "packaging"
     only_to_build = {"altgraph", "macholib", "nfpm", "pefile", "pyinstaller", "pyinstaller-hooks-contrib", "setuptools"}
     assert pins(locks / "app.lock") < tested
+    assert pins(locks / "test.lock") < tested
     assert {pin.partition("==")[0] for pin in pins(locks / "tools.lock") - tested} <= only_to_build
 
 

@@ -2,7 +2,7 @@
 
 import asyncio
 import gc
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from pathlib import Path
 
 import pytest
@@ -41,12 +41,9 @@ def qapp(qapp: QApplication) -> QApplication:
 
 
 @pytest.fixture(autouse=True)
-def collected() -> Iterator[None]:
-    """Collect cycles in this thread alone, as the program does (`qt.loop`): windows come and go here."""
+def _no_automatic_collection() -> None:
+    """Collect cycles only after the test, in this thread: Qt crashes if another one destroys a window (`qt.loop`)."""
     gc.disable()
-    yield
-    gc.collect()
-    gc.enable()
 
 
 @pytest.fixture

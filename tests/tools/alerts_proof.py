@@ -26,11 +26,11 @@ from aiohttp.test_utils import TestServer
 
 from tests.e2e.etcd.cluster import ETCD, Cluster, free_port, until
 from tests.e2e.etcd.test_recorder import add_account, environment_in
+from tests.programs import find_server
 
 ROOT: Final = Path(__file__).parents[2]
-PROGRAMS: Final = os.environ.get("HELIOS_PROMETHEUS") or None
-PROMETHEUS: Final = shutil.which("prometheus", path=PROGRAMS) or ""
-ALERTMANAGER: Final = shutil.which("prometheus-alertmanager", path=PROGRAMS) or ""
+PROMETHEUS: Final = find_server("prometheus", "prometheus")
+ALERTMANAGER: Final = find_server("prometheus", "prometheus-alertmanager")
 LIMIT_S: Final = 180
 
 
@@ -162,7 +162,7 @@ async def prove(home: Path) -> None:
 def main() -> None:
     """Run the proof in a temporary folder."""
     if not (ETCD and PROMETHEUS and ALERTMANAGER):
-        sys.exit("etcd, Prometheus or Alertmanager is missing: run `make etcd prometheus`.")
+        sys.exit("etcd, Prometheus or Alertmanager is missing: run `packaging/get-servers.sh`.")
     os.umask(0o077)
     # As root, the gateway ignores a home below /tmp.
     with tempfile.TemporaryDirectory(dir=ROOT / "build") as home:

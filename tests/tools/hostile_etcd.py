@@ -1,4 +1,4 @@
-"""`make hostile-etcd`: a hostile etcd member attacks a process that records its cluster, and a healthy one beside it.
+"""A hostile etcd member attacks a process that records its cluster, and a healthy one beside it.
 
 Each attack has its own two processes. The hostile member is honest until it was watched for a moment. With
 `--members 100`, it poses as that many members, and all of them attack.

@@ -1,4 +1,4 @@
-"""The pictures of the docs: `make screenshots`, or `python -m tests.tools.pictures FOLDER [NAME…]`.
+"""The pictures of the docs: `tests.tools screenshots`, or `python -m tests.tools.pictures FOLDER [NAME…]`.
 
 Messages of real gateways are captured frames; the others are of simulated clusters. They are the same at each run, but
 for the size of a journal where it is shown.

@@ -53,7 +53,7 @@ def disorders(draw: st.DrawFn) -> tuple[str, list[Observation]]:
     return name, [seen for number, seen in enumerate(shuffled) if number not in gone]
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @given(disorders())
 def test_disorder_and_loss_cause_no_false_leader_or_duplicate_event(
     reported: tuple[str, list[Observation]],

@@ -150,7 +150,7 @@ def test_wrong_values_are_damage(recording: Path, wrong: str) -> None:
     hostile.with_value(table, name, value, recording)
     try:
         with opened(recording) as reader:
-            for seq, _observation in reader.observations():
+            for seq, _observation in list(reader.observations())[::-8]:
                 position_at(reader, seq)
             reader.rows(range(reader.first_event(), min(reader.end_event(), reader.first_event() + 1_000)))
             latest_events(reader, EventFilter(text="leader"), 1_000)

@@ -19,7 +19,7 @@ from tests.core.journal.checks import check_headers, check_whole, event_numbers,
 from tests.core.journal.stream import NS, START_NS, ObservationStream
 from tests.examples import IS_FUZZING
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.fuzz, pytest.mark.timeout(900)]
 
 
 class _JournalMachine(RuleBasedStateMachine):

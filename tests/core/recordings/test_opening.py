@@ -1,10 +1,12 @@
 """Opening recordings in the window: directly, or as a repaired copy if one is damaged or from another version."""
 
+import shutil
 import sqlite3
 from contextlib import closing
 from pathlib import Path
 
 import pytest
+import pytest_asyncio
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
@@ -52,12 +54,17 @@ def content_of(path: Path) -> bytes:
     return path.read_bytes()
 
 
+@pytest_asyncio.fixture(scope="module", loop_scope="module")
+async def original(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    folder = tmp_path_factory.mktemp("original")
+    await recorded(folder / "a.journal")
+    save(folder / "a.journal", folder / "a.helios", Creator("test", BEGIN_NS))
+    return folder / "a.helios"
+
+
 @pytest.fixture
-async def recording(tmp_path: Path) -> Path:
-    journal, path = tmp_path / "a.journal", tmp_path / "a.helios"
-    await recorded(journal)
-    save(journal, path, Creator("test", BEGIN_NS))
-    return path
+def recording(original: Path, tmp_path: Path) -> Path:
+    return Path(shutil.copy(original, tmp_path))
 
 
 @pytest.fixture

@@ -17,8 +17,8 @@ KEPT_BYTES = size(20, 8) << 20
 
 Buffers are freed, but glibc gives an arena back only from its top: up to 4 MiB were seen to stay after an attack of a
 new kind, and nothing more when it came again. Each attack comes from addresses of its own, and the tables of rates
-remember 10 000 of them, at some 600 bytes each: all of `make hostile` fills them. A leak of one task and its buffers
-(some 10 KiB) in each of 10 000 connections would be 100 MiB.
+remember 10 000 of them, at some 600 bytes each: the attacks at full size fill them. A leak of one task and its
+buffers (some 10 KiB) in each of 10 000 connections would be 100 MiB.
 """
 SETTLED_S = 60.0
 """Much longer than a connection that was left alone stays open (`header_s`, 10 s, and what a cut takes)."""

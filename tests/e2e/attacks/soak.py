@@ -1,4 +1,4 @@
-"""`make soak`: an even load for an hour, with a row a minute; memory, files and clients must stay level.
+"""`tests.tools soak`: an even load for an hour, with a row a minute; memory, files and clients must stay level.
 
 HELIOS_SOAK_S: for how many seconds (3600)
 """

@@ -11,6 +11,8 @@ from tests.e2e.attacks.crowd import AT_ONCE, CROWD, hold
 from tests.e2e.attacks.process import GatewayProcess, size
 from tests.e2e.attacks.wire import RawConnection, connected, fields, frame, opened
 
+pytestmark = pytest.mark.slow
+
 
 async def drip(wire: RawConnection, data: bytes) -> None:
     """Send a byte each 50 ms until the gateway has had enough."""

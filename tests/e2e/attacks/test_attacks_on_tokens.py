@@ -8,9 +8,13 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from tests.e2e.attacks.process import GatewayProcess, size
 from tests.e2e.attacks.wire import Head, connected, fields
 from tests.e2e.attacks.witness import attacked
+
+pytestmark = pytest.mark.slow
 
 EXPIRED, REVOKED = 4401, 4403
 

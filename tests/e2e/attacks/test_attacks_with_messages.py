@@ -11,6 +11,8 @@ from tests.e2e.attacks.process import GatewayProcess, size
 from tests.e2e.attacks.wire import CONTINUATION, TEXT, connected, fields, frame, opened
 from tests.e2e.attacks.witness import attacked
 
+pytestmark = pytest.mark.slow
+
 DEEP = 10_000
 TOO_MANY, WRONG, NO_TEXT, TOO_BIG = 4429, 1002, 1007, 1009
 

@@ -22,6 +22,8 @@ from tests.e2e.attacks.wire import (
     opened,
 )
 
+pytestmark = pytest.mark.slow
+
 PING_TEXT: Final = '{"type":"ping"}'
 PROTOCOL_ERROR, INVALID_TEXT, TOO_BIG = 1002, 1007, 1009
 INVALID_UTF_8: Final = (

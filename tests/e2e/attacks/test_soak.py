@@ -1,4 +1,4 @@
-"""The soak of `make soak`, for some seconds."""
+"""The soak of `tests.tools soak`, for some seconds."""
 
 import os
 from pathlib import Path
@@ -8,10 +8,11 @@ import pytest
 from tests.e2e.attacks.process import running
 from tests.e2e.attacks.soak import soak
 
+pytestmark = pytest.mark.slow
+
 FOR_S = float(os.environ.get("HELIOS_SOAK_S", "8"))
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(FOR_S + 600)
 async def test_steady_load_leaks_nothing_and_drops_no_message(tmp_path: Path) -> None:
     rows: list[str] = []

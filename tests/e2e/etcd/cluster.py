@@ -23,9 +23,9 @@ import trustme
 from helios_desktop.core.model.timestamps import format_timestamp
 from tests.e2e.etcd.logs import LoggedTruth, parse_logs
 from tests.e2e.etcd.network import PeerNetwork
+from tests.programs import find_server
 
-ETCD: Final = shutil.which("etcd", path=os.environ.get("HELIOS_ETCD") or None) or ""
-"""The path of the program, from the folder `HELIOS_ETCD` or from PATH; empty if there is none."""
+ETCD: Final = find_server("etcd", "etcd")
 
 _FIRST_PORT: Final = 10_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:])
 _ports: Final = iter(random.SystemRandom().sample(range(_FIRST_PORT, _FIRST_PORT + 1_000), 1_000))

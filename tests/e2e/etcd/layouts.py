@@ -1,15 +1,16 @@
 """Rebuilds the files and ports of each distribution with real etcd, and checks that the program finds all members.
 
-`make layouts` prints the table. Each layout has network, mount and process namespaces and a root folder of its own, so
-it can use the real paths and ports. Member N is the machine 10.0.0.N, and the program runs on the first one. What the
-others serve on their own loopback interface is out of its reach.
+`tests.tools check-distributions` prints the table.
+
+Each layout has network, mount and process namespaces and a root folder of its own, so it can use the real paths and
+ports. Member N is the machine 10.0.0.N, and the program runs on the first one. What the others serve on their own
+loopback interface is out of its reach.
 
 This table is written independently of the program's table.
 """
 
 import asyncio
 import os
-import shutil
 import subprocess
 import sys
 import tempfile
@@ -26,8 +27,9 @@ from cryptography.x509.oid import ExtendedKeyUsageOID
 
 from helios_desktop.api import Cluster, Health, connect
 from tests.e2e.etcd.cluster import ETCD, until
+from tests.programs import find_server
 
-ETCDCTL: Final = shutil.which("etcdctl", path=os.environ.get("HELIOS_ETCD") or None) or ""
+ETCDCTL: Final = find_server("etcd", "etcdctl")
 UNSHARE: Final = ("unshare", "--map-root-user", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc")
 TIME_LIMIT_S: Final = 90
 _ALL: Final = ("n1", "n2", "n3")

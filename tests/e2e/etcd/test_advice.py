@@ -14,6 +14,8 @@ from tests.core.cluster.test_advice import steps_for
 from tests.e2e.etcd.cluster import ETCD, Cluster, until
 from tests.e2e.etcd.test_problems import monitored, reporting
 
+pytestmark = pytest.mark.real_server
+
 
 async def test_each_etcdctl_command_reads_the_cluster_that_is_shown_and_changes_nothing(
     create_cluster: Callable[..., Cluster], tmp_path: Path, monkeypatch: pytest.MonkeyPatch

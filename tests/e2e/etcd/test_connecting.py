@@ -31,6 +31,8 @@ from helios_desktop.core.system.tasks import in_background
 from tests.e2e.etcd.cluster import ETCD, free_port, until
 from tests.trust import pem_file
 
+pytestmark = pytest.mark.real_server
+
 ETCDCTL = shutil.which("etcdctl", path=Path(ETCD).parent)
 PAST = {"not_before": datetime(2020, 1, 1, tzinfo=UTC), "not_after": datetime(2021, 2, 3, 4, 5, tzinfo=UTC)}
 FUTURE = {"not_before": datetime(2090, 2, 3, 4, 5, tzinfo=UTC), "not_after": datetime(2091, 1, 1, tzinfo=UTC)}

@@ -20,6 +20,8 @@ from helios_desktop.core.sources.etcd.members import MemberFinder
 from helios_desktop.core.system.tasks import in_background
 from tests.e2e.etcd.cluster import ETCD, Cluster, free_port, until
 
+pytestmark = pytest.mark.real_server
+
 BALANCER = ("gateway", "start")
 HIDING_PROXY = ("grpc-proxy", "start")
 PROXY = (*HIDING_PROXY, "--advertise-client-url=")

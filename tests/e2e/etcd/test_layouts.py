@@ -1,4 +1,4 @@
-"""Where etcdctl works, `helios-desktop etcd` finds all members. `make layouts` runs the other layouts, too."""
+"""Where etcdctl works, `helios-desktop etcd` finds all members. `layouts.py` can run more of them."""
 
 import subprocess
 
@@ -6,6 +6,8 @@ import pytest
 
 from tests.e2e.etcd.layouts import ETCDCTL, LAYOUTS, UNSHARE, Layout, run
 from tests.programs import missing, needs, skip_unless_ci
+
+pytestmark = pytest.mark.real_server
 
 
 @pytest.fixture(scope="module")

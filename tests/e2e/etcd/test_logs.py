@@ -2,7 +2,11 @@
 
 from pathlib import Path
 
+import pytest
+
 from tests.e2e.etcd.logs import leaderships, parse_logs, was_right
+
+pytestmark = pytest.mark.real_server
 
 LOGS = {path.stem: path.read_text("utf-8").splitlines() for path in Path(__file__).with_name("captured").glob("*.log")}
 """Leader n2 was killed, then n3 frozen; n2 transferred leadership to n1, which lost both others."""

@@ -26,6 +26,8 @@ from tests.programs import missing
 from tests.tools.truth.actual import UNKNOWN
 from tests.tools.truth.run import statements as all_statements
 
+pytestmark = pytest.mark.real_server
+
 BOUND_TICKS: Final = 5
 """How late the monitor may notice a change, in its own ticks: they take longer than a second on a busy machine."""
 QUESTIONS: Final = ("leader", "has_leader", "term", "tolerance", "reachability")
@@ -274,7 +276,6 @@ async def cluster(tmp_path_factory: pytest.TempPathFactory, etcd_version: str) -
         await cluster.close()
 
 
-@pytest.mark.slow
 @pytest.mark.asyncio(loop_scope="module")
 @pytest.mark.parametrize(
     "fault",

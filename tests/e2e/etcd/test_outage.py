@@ -7,8 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.conftest import Shell
+from tests.e2e.conftest import Shell, given_time
 from tests.e2e.etcd.cluster import Cluster, free_port, until
+
+pytestmark = pytest.mark.real_server
 
 
 def read_until(process: subprocess.Popen[str], wanted: str) -> str:
@@ -58,7 +60,9 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
 
 def test_record_keeps_the_file_of_an_outage_and_exits_with_3(shell: Shell, tmp_path: Path) -> None:
     path = tmp_path / "outage.helios"
-    done = shell.run_for(1, "record", f"etcd://127.0.0.1:{free_port()}", "--out", str(path), "--force", code=3)
-    assert "Check the port, and that the member is running. Still trying." in done.stderr
+    command = "record", f"etcd://127.0.0.1:{free_port()}", "--out", str(path), "--force", "--for"
+    advice = "Check the port, and that the member is running. Still trying."
+    done = given_time(lambda seconds: shell.run(*command, f"{seconds:g}"), lambda done: advice in done.stderr, 1)
+    assert advice in done.stderr
     assert done.returncode == 3
     assert "refused" in shell.run("tail", str(path)).stdout.lower()

@@ -27,6 +27,8 @@ from helios_desktop.core.sources.etcd.session import EtcdSession
 from helios_desktop.core.sources.tls import Tls
 from tests.e2e.etcd.cluster import Certificates, Cluster, until
 
+pytestmark = pytest.mark.real_server
+
 OF_BUSY_MACHINE = frozenset({"slow_disk", "starved", "slow_writes"})
 """These causes can be right at any time."""
 

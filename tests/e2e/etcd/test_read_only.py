@@ -5,9 +5,12 @@ from collections import Counter
 from collections.abc import Callable
 
 import aiohttp
+import pytest
 
 from tests.e2e.etcd.cluster import Cluster, until
 from tests.e2e.etcd.test_problems import monitored
+
+pytestmark = pytest.mark.real_server
 
 _COUNTER = re.compile(
     r'^(?:grpc_server_started_total\{grpc_method="(\w+)".*'

@@ -21,6 +21,8 @@ from tests.e2e.etcd.cluster import Cluster, EtcdMember, free_port, until
 from tests.e2e.etcd.laptop import PASSWORD, journal_at
 from tests.examples import IS_FUZZING
 
+pytestmark = pytest.mark.real_server
+
 KILLS: Final = 60 if IS_FUZZING else 6
 
 

@@ -1,4 +1,4 @@
-"""Kills gateways, the NATS server and etcd members at random, while many clients check what they get (`make chaos`).
+"""Kills gateways, the NATS server and etcd members at random, while many clients check what they get.
 
 A round is one fault and its repair. Nothing may be lost without a report or arrive twice, and another gateway must take
 over within five seconds. HELIOS_CHAOS_SEED, _ROUNDS and _CLIENTS change the run.
@@ -121,5 +121,5 @@ async def main() -> int:
 
 if __name__ == "__main__":
     if not (ETCD and NATS_SERVER):
-        sys.exit("etcd or nats-server is missing: run `make etcd nats`")
+        sys.exit("etcd or nats-server is missing: run `packaging/get-servers.sh`")
     sys.exit(asyncio.run(main()))

@@ -3,13 +3,12 @@
 import pytest
 
 from tests.e2e.etcd.conftest import create_cluster, etcd_version
-from tests.e2e.nats.gateways import NATS_SERVER
-from tests.programs import missing, skip_unless_ci
+from tests.programs import find_server, missing, skip_unless_ci
 
 __all__ = ["create_cluster", "etcd_version"]
 
 
 @pytest.fixture(autouse=True)
 def _nats() -> None:
-    if not NATS_SERVER:
+    if not find_server("nats", "nats-server"):
         skip_unless_ci(missing("NATS"))

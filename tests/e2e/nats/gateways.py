@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -21,9 +20,9 @@ from nats.js.errors import NotFoundError
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from tests.e2e.etcd.cluster import Cluster, free_port, until
+from tests.programs import find_server
 
-NATS_SERVER: Final = shutil.which("nats-server", path=os.environ.get("HELIOS_NATS") or None) or ""
-"""The path of the program, from the folder `HELIOS_NATS` or from PATH; empty if there is none."""
+NATS_SERVER: Final = find_server("nats", "nats-server")
 _CONFIGURATION: Final = """
 [cluster]
 sources = ["{source}"]

@@ -47,6 +47,8 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.e2e.nats.gateways import NatsServer
 from tests.gateway.served import until
 
+pytestmark = pytest.mark.real_server
+
 NAME = f"helios-orders-{FOLD_VERSION}"
 
 

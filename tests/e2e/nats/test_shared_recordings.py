@@ -18,6 +18,8 @@ from helios_desktop.core.model.timestamps import NS
 from helios_gateway.recorder.nats.recordings import HOUR_NS, SharedRecordings, _name_of
 from tests.e2e.nats.gateways import NatsServer
 
+pytestmark = pytest.mark.real_server
+
 BEGIN_NS = 500_000 * HOUR_NS
 
 

@@ -5,10 +5,14 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import pytest
+
 from helios_gateway.recorder.nats.stream import CHECKPOINT_S
 from tests.e2e.etcd.cluster import Cluster
 from tests.e2e.nats.chaos import run_round
 from tests.e2e.nats.gateways import running_fleet
+
+pytestmark = pytest.mark.real_server
 
 
 async def test_nothing_is_lost_when_the_observing_gateway_or_nats_fails(

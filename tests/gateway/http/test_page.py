@@ -17,6 +17,8 @@ from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from tests.gateway.http.browser import Page, browsing
 
+pytestmark = pytest.mark.real_server
+
 HOSTILE = '"><img src=x onerror="document.title=1"><script>document.title=2</script>'
 IS_LIVE = "connection.textContent === 'Live' && headline.textContent === 'Healthy'"
 LET_A_MINUTE_PASS = "{ const now = Date.now; Date.now = () => now() + 60_000; }"

@@ -1,9 +1,7 @@
 """The verdicts as metrics, and what depends on their names: the rules, the dashboard and the docs."""
 
 import json
-import os
 import re
-import shutil
 import subprocess
 from dataclasses import replace
 from pathlib import Path
@@ -20,7 +18,7 @@ from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.metrics.prometheus import Exposition
 from helios_gateway.metrics.verdicts import DESCRIPTIONS
 from helios_gateway.readiness import Check, ClusterReadiness
-from tests.programs import missing, skip_unless_ci
+from tests.programs import find_server, missing, skip_unless_ci
 
 ROOT: Final = Path(__file__).parents[3]
 SHIPPED: Final = ROOT / "packaging" / "prometheus"
@@ -53,8 +51,8 @@ def values(readiness: ClusterReadiness) -> dict[str, float]:
 
 
 def promtool(*arguments: str | Path, text: str = "") -> None:
-    program = shutil.which("promtool", path=os.environ.get("HELIOS_PROMETHEUS") or None)
-    if program is None:
+    program = find_server("prometheus", "promtool")
+    if not program:
         skip_unless_ci(missing("Prometheus"))
     done = subprocess.run([program, *arguments], input=text, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout + done.stderr
@@ -97,14 +95,17 @@ def test_unknown_is_neither_zero_nor_the_last_value(readiness: ClusterReadiness)
     assert [name for name in found if not name.startswith("helios_gateway_")] == []
 
 
+@pytest.mark.real_server
 def test_metrics_follow_the_conventions_of_prometheus() -> None:
     promtool("check", "metrics", text=exposition(DEGRADED, 'a "name"\\ with\n{anything}'))
 
 
+@pytest.mark.real_server
 def test_rules_pass_their_tests() -> None:
     promtool("test", "rules", SHIPPED / "helios-rules.test.yml")
 
 
+@pytest.mark.real_server
 def test_queries_of_the_dashboard_are_valid(tmp_path: Path) -> None:
     rules = [{"record": f"query{number}", "expr": query} for number, query in enumerate(dashboard_queries())]
     (tmp_path / "rules.yml").write_text(json.dumps({"groups": [{"name": "dashboard", "rules": rules}]}))

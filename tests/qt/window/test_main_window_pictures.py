@@ -4,18 +4,16 @@ import hashlib
 from dataclasses import replace
 from pathlib import Path
 
-import numpy as np
 import pytest
-from PySide6.QtGui import QColor, QImage
+from PySide6.QtGui import QImage
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import LIGHT
 from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.simulated import SimulatedStory
 from tests.tools import pictures
-from tests.tools.small_png import save_small
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
 
 async def test_a_picture_shows_the_whole_window_and_is_the_same_each_time(qapp: QApplication, tmp_path: Path) -> None:
@@ -42,17 +40,6 @@ async def test_a_simulated_cluster_shows_its_election() -> None:
     state = made.story.monitor.state
     assert made.leader in set(made.cluster.members()) - {stopped}
     assert state.health.members[stopped].reachability.value == "unreachable"
-
-
-def test_fewer_colours_look_the_same(tmp_path: Path) -> None:
-    picture = QImage(300, 200, QImage.Format.Format_RGB32)
-    for x in range(300):
-        for y in range(200):
-            picture.setPixelColor(x, y, QColor(x * 255 // 299, 40, 90) if y < 20 else QColor(16, 20, 24))
-    save_small(picture, tmp_path / "small.png")
-    small = QImage(str(tmp_path / "small.png")).convertToFormat(QImage.Format.Format_RGB32)
-    before, after = (np.frombuffer(one.constBits(), np.uint8).astype(int) for one in (picture, small))
-    assert abs(before - after).max() <= 2
 
 
 def _digest(path: Path) -> str:

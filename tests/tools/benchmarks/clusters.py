@@ -7,7 +7,6 @@ between names: each has its own connections, TLS contexts, state, journal and al
 import asyncio
 import json
 import os
-import shutil
 import sqlite3
 import subprocess
 import sys
@@ -26,11 +25,12 @@ from aiohttp.test_utils import TestServer
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.config.schema import MANY_CLUSTERS
 from tests.e2e.etcd.cluster import Cluster, EtcdError, create_certificates, free_port, until
+from tests.programs import find_server
 from tests.tools.benchmarks.day import WRITES_PER_S
 from tests.tools.benchmarks.figure import Figure, Peer
 from tests.tools.benchmarks.process import ROOT, cpu_s, output, resident_mib
 
-PROMETHEUS: Final = shutil.which("prometheus", path=os.environ.get("HELIOS_PROMETHEUS") or None)
+PROMETHEUS: Final = find_server("prometheus", "prometheus")
 SECONDS: Final = 30
 MANY: Final = int(os.environ.get("HELIOS_BENCH_CLUSTERS", "100"))
 
@@ -136,7 +136,7 @@ async def _per_cent_of_a_core(pids: Sequence[int], seconds: float) -> list[float
 
 
 async def _one(folder: Path, *, is_tiny: bool) -> list[Figure]:
-    assert PROMETHEUS, "Prometheus is missing: run `make prometheus`, or set HELIOS_PROMETHEUS to its folder"
+    assert PROMETHEUS, "Prometheus is missing: run `packaging/get-servers.sh`, or set HELIOS_PROMETHEUS to its folder"
     async with _etcd(folder) as (cluster, profile):
         job = {
             "job_name": "etcd",

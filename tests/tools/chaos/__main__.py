@@ -1,4 +1,4 @@
-"""Breaks etcd clusters and their recorder together, and checks that each alert and its end arrive (`make chaos`).
+"""Breaks etcd clusters and their recorder together, and checks that each alert and its end arrive.
 
 A round is one fault of one cluster, and its repair. The clusters of a set-up have their rounds at the same time, under
 one or two faults of the webhook, the disks, the clocks, NATS or the gateways. Each set-up runs in its own namespaces.
@@ -112,7 +112,7 @@ def main() -> int:
         sys.stdout.buffer.write(pickle.dumps(asyncio.run(_run_inside(options))))
         return 0
     if not (ETCD and NATS_SERVER and shutil.which("unshare") and shutil.which("ip")):
-        sys.exit("This needs Linux with unshare and ip, and etcd and nats-server (`make etcd nats`).")
+        sys.exit("This needs Linux with unshare and ip, and etcd and nats-server (`packaging/get-servers.sh`).")
     began_s, per_setup = time.monotonic(), WAVES * options.clusters
     numbers = range(options.first, options.first + math.ceil(options.rounds / per_setup))
     with ThreadPoolExecutor(options.jobs) as pool:

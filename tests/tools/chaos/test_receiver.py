@@ -1,4 +1,4 @@
-"""The receiver of `make chaos` finds each way in which a delivery can be wrong."""
+"""The receiver of `tests.tools chaos` finds each way in which a delivery can be wrong."""
 
 import pytest
 

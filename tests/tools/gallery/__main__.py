@@ -1,4 +1,4 @@
-"""`make gallery`: every panel, popover and dialog in every state, in both themes and at two scales, as one page.
+"""`tests.tools gallery`: every panel, popover and dialog in every state, in both themes and at two scales, as one page.
 
 It ends with 1 where anything is cut, lies over something else, cannot be read, or is reached by no key. One process a
 scale, which Qt knows only from its beginning: `python -m tests.tools.gallery --scale 2` takes the pictures of one.

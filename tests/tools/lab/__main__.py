@@ -1,4 +1,4 @@
-"""Runs real etcd members under faults, and judges what the product says: `make lab`. See docs/contributing/index.md."""
+"""Runs real etcd members under faults, and judges what the product says: `tests.tools lab`. See CONTRIBUTING.md."""
 
 import argparse
 import sys

@@ -19,6 +19,7 @@ from typing import Any, Final
 import aiohttp
 import trustme
 
+from tests.programs import find_server
 from tests.tools.lab.machines import Laptop, Layout, Server
 from tests.tools.lab.network import BRIDGE, LAPTOP, MONITOR, PRIVATE, add_bridge, add_host, address_of, firewall, shell
 from tests.tools.lab.slowed import SLOWDOWN_VARIABLE
@@ -37,7 +38,7 @@ def find_program(name: str) -> str:
     """Return the path of a program, "" if it is missing. A name in capitals is a variable that contains the path."""
     if name.isupper():
         return shutil.which(os.environ.get(name) or name.lower()) or ""
-    return shutil.which(name, path=os.environ.get("HELIOS_ETCD", "")) or shutil.which(name) or ""
+    return find_server("etcd", name) or shutil.which(name) or ""
 
 
 def has_prometheus() -> bool:

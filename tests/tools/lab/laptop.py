@@ -1,4 +1,4 @@
-"""Starts three nodes behind a jump host, and runs a command or a shell on the laptop: `make laptop`.
+"""Starts three nodes behind a jump host, and runs a command or a shell on the laptop: `tests.tools ssh-shell`.
 
 There, `ssh n1` and `helios-desktop tail ssh://n1` log in as admin, whose sudo needs no password. The other users are
 careful (sudo needs the password), keyless (the login needs it) and guest (no sudo). The password is lab-password; it is

@@ -1,4 +1,4 @@
-"""What the docs promise about `ssh://`, tried with the real program and real OpenSSH servers: `make ssh-proofs`.
+"""What the docs promise about `ssh://`, tried with the real program and real OpenSSH servers: `tests.tools check-ssh`.
 
 Each proof returns what it has measured, or raises `AssertionError`. One that finds nothing also has a control: it
 plants what it looks for, and must find that.

@@ -27,7 +27,7 @@ def require_programs(*, over_ssh: bool) -> None:
     if sys.platform != "linux" or os.geteuid() != 0:
         sys.exit("The lab makes network namespaces and mounts. Run it as root, on Linux.")
     if missing := [program for program in PROGRAMS if not find_program(program)]:
-        sys.exit(f"The lab needs {', '.join(missing)}. Run `make etcd`, and install iproute2, nftables and util-linux.")
+        sys.exit(f"The lab needs {', '.join(missing)}. See CONTRIBUTING.md.")
     if over_ssh and (missing := [program for program in machines.PROGRAMS if not find_program(program)]):
         sys.exit(f"The lab needs {', '.join(missing)}. Install openssh-server, openssh-client, sudo and openssl.")
 
@@ -67,7 +67,7 @@ def run_script(script: Callable[[Lab], Awaitable[_Result]], folder: Path, layout
             return result
 
     if not is_isolated():
-        sys.exit("This would change the network and the mounts of the machine. Use `make lab`.")
+        sys.exit("This would change the network and the mounts of the machine. Use `tests.tools lab`.")
     os.umask(0o022)
     shell(f"mount -t tmpfs -o size=3g tmpfs /run; mkdir /run/netns {PRIVATE}")
     return asyncio.run(run())

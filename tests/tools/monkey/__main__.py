@@ -1,4 +1,4 @@
-"""`make monkey`: ten minutes of anything, on a program whose gateways fail. `--seed` does the same again.
+"""`tests.tools monkey`: ten minutes of anything, on a program whose gateways fail. `--seed` does the same again.
 
 It ends with 1 where anything was found: an error, a warning of Qt, a loop that stood still for more than 250 ms, or
 something that is left when all is closed. Only the loop's own milliseconds count, in which its thread ran or waited by

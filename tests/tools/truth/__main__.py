@@ -1,4 +1,4 @@
-"""`make truth`: how often the monitor says something false about simulated clusters with random faults."""
+"""Counts how often the monitor says something false about simulated clusters with random faults."""
 
 import argparse
 import os

@@ -1,4 +1,4 @@
-"""The monitor must not say anything false about simulated clusters with random faults. `make truth` runs many more."""
+"""The monitor must not say anything false about simulated clusters with random faults."""
 
 from typing import Final
 

@@ -1,6 +1,6 @@
 """A hostile member over gRPC: each call ends with a `CallError`, and nothing else happens.
 
-`make hostile-etcd` measures what the same attacks cost.
+`tests.tools attack-recorder` measures what the same attacks cost.
 """
 
 import asyncio
@@ -116,7 +116,6 @@ frames = st.builds(
 changes = st.lists(st.tuples(st.integers(0, 200), st.integers(0, 2), st.binary(max_size=3)), max_size=3)
 
 
-@pytest.mark.slow
 @examples(30)
 @given(st.sampled_from([Call.STATUS, Call.MEMBER_LIST]), st.lists(frames, max_size=3), changes, st.booleans())
 async def test_fuzzed_response_is_returned_or_is_a_call_error(

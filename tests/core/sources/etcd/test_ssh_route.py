@@ -86,6 +86,7 @@ async def prepared(endpoint: Endpoint) -> AsyncIterator[SshRoute]:
         await route.close()
 
 
+@pytest.mark.real_server
 async def test_calm_and_a_stopped_member_add_nothing_to_the_auth_log(laptop: Laptop) -> None:
     node = install(laptop.add_node("cp1"), layout=KUBESPRAY)
     node.configure_sshd("LogLevel VERBOSE")
@@ -108,6 +109,7 @@ async def test_calm_and_a_stopped_member_add_nothing_to_the_auth_log(laptop: Lap
         assert node.log("Starting session") == lines
 
 
+@pytest.mark.real_server
 async def test_lost_login_is_not_blamed_on_the_member_and_is_renewed(laptop: Laptop) -> None:
     node = install(laptop.add_node("cp1"))
     async with serving() as member, session_with(endpoint_of(member, "root@Prod")) as watched:
@@ -123,6 +125,7 @@ async def test_lost_login_is_not_blamed_on_the_member_and_is_renewed(laptop: Lap
     assert node.log("COMMAND=") == []
 
 
+@pytest.mark.real_server
 async def test_frozen_member_keeps_no_process_after_its_stream(laptop: Laptop) -> None:
     node = install(laptop.add_node("cp1"))
     with socket.create_server(("127.0.0.1", 0)) as frozen:
@@ -135,6 +138,7 @@ async def test_frozen_member_keeps_no_process_after_its_stream(laptop: Laptop) -
 
 
 @pytest.mark.parametrize("sshd", ["MaxSessions 1", "AllowTcpForwarding no"])
+@pytest.mark.real_server
 async def test_plain_member_needs_no_sudo_and_its_end_is_a_refusal(laptop: Laptop, sshd: str) -> None:
     node = laptop.add_node("cp1")
     node.configure_sshd(sshd)
@@ -156,12 +160,14 @@ async def test_plain_member_needs_no_sudo_and_its_end_is_a_refusal(laptop: Lapto
     assert node.log("COMMAND=") == []
 
 
+@pytest.mark.real_server
 async def test_own_certificate_files_need_no_sudo(laptop: Laptop) -> None:
     install(laptop.add_node("cp1")).configure_sudo()
     async with serving() as member, session_with(replace(endpoint_of(member), tls=trusting(CA, CLIENT))) as watched:
         await watched.more_statuses(1)
 
 
+@pytest.mark.real_server
 async def test_certificate_failures_are_named_and_spaced_out(laptop: Laptop) -> None:
     install(laptop.add_node("cp1"))
     laptop.add_node("bare")
@@ -179,6 +185,7 @@ async def test_certificate_failures_are_named_and_spaced_out(laptop: Laptop) -> 
                 await route.open_api(asyncio.Protocol())
 
 
+@pytest.mark.real_server
 async def test_expired_client_certificate_is_named(laptop: Laptop) -> None:
     past = dt.datetime(2020, 1, 1, tzinfo=dt.UTC)
     install(laptop.add_node("cp1"), CA.issue_cert("client", not_after=past))
@@ -186,6 +193,7 @@ async def test_expired_client_certificate_is_named(laptop: Laptop) -> None:
         assert "client certificate has expired" in await message_of(watched, Cause.TLS)
 
 
+@pytest.mark.real_server
 async def test_cancelled_question_waits_for_a_reconnect(laptop: Laptop) -> None:
     install(laptop.add_node("cp1")).configure_sudo("admin ALL=(ALL) ALL")
     user = User([None, PASSWORD])
@@ -197,6 +205,7 @@ async def test_cancelled_question_waits_for_a_reconnect(laptop: Laptop) -> None:
 
 
 @pytest.mark.parametrize("has_login", [True, False])
+@pytest.mark.real_server
 async def test_member_gets_its_own_login_or_is_reached_through_another(laptop: Laptop, *, has_login: bool) -> None:
     first, second = install(laptop.add_node("cp1")), install(laptop.add_node("cp2", is_known=has_login))
     first.write("/etc/hosts", "0.0.0.0 cp2\n")  # it leads to this machine, but is none of its addresses
@@ -209,6 +218,7 @@ async def test_member_gets_its_own_login_or_is_reached_through_another(laptop: L
             assert "no login to cp2" in await message_of(watched, Cause.SSH_UNREACHABLE)
 
 
+@pytest.mark.real_server
 async def test_without_a_user_a_refused_login_to_an_unreachable_member_is_repeated(
     laptop: Laptop, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -225,6 +235,7 @@ async def test_without_a_user_a_refused_login_to_an_unreachable_member_is_repeat
         await message_of(watched, Cause.REFUSED)
 
 
+@pytest.mark.real_server
 async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Laptop) -> None:
     first, second = install(laptop.add_node("cp1")), laptop.add_node("cp2")
     first.write("/etc/hosts", "0.0.0.0 cp2\n")
@@ -275,6 +286,7 @@ async def results_of(text: str, user: User) -> list[tuple[str, str, str]]:
     return [(one.step, one.outcome, f"{one.text} {one.advice}") for one in results]
 
 
+@pytest.mark.real_server
 async def test_check_tells_ssh_from_sudo_from_etcd(laptop: Laptop) -> None:
     install(laptop.add_node("guest")).configure_sudo()
     install(laptop.add_node("minimal")).write("/boot", "mount --bind /etc/node $(command -v openssl)")
@@ -286,6 +298,7 @@ async def test_check_tells_ssh_from_sudo_from_etcd(laptop: Laptop) -> None:
         assert part in text
 
 
+@pytest.mark.real_server
 async def test_check_of_a_stopped_member_does_not_blame_the_port(laptop: Laptop) -> None:
     install(laptop.add_node("cp1"))
     async with serving() as member:
@@ -294,6 +307,7 @@ async def test_check_of_a_stopped_member_does_not_blame_the_port(laptop: Laptop)
     assert "is installed, but its etcd does not seem to run" in text
 
 
+@pytest.mark.real_server
 async def test_check_logs_in_once_per_node_and_asks_once(laptop: Laptop) -> None:
     nodes = [install(laptop.add_node(name)) for name in ("cp1", "cp2")]
     for node in nodes:
@@ -316,6 +330,7 @@ async def test_check_logs_in_once_per_node_and_asks_once(laptop: Laptop) -> None
     assert (len(user.questions), [len(node.log("Accepted")) for node in nodes]) == (1, [1, 1])
 
 
+@pytest.mark.real_server
 async def test_a_cluster_that_was_tested_needs_no_new_login_and_no_answer(laptop: Laptop) -> None:
     node, user = install(laptop.add_node("cp1")), User()
     node.configure_sudo("admin ALL=(ALL) ALL")
@@ -329,6 +344,7 @@ async def test_a_cluster_that_was_tested_needs_no_new_login_and_no_answer(laptop
     await until(lambda: not node.processes())
 
 
+@pytest.mark.real_server
 async def test_jump_host_replaces_that_of_the_configuration(laptop: Laptop) -> None:
     laptop.add_node("cp1")
     jump_hosts = parse_jump_hosts("ada@bastion:2222")

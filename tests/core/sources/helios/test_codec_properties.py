@@ -1,6 +1,6 @@
 """Any input can be decoded to a value, and invalid parts do not affect valid ones.
 
-`make fuzz` tries 120 000 messages; `make test` a few hundred, always the same.
+`tests.tools fuzz` tries 120 000 messages; `make test` a few hundred, always the same.
 """
 
 import json
@@ -70,7 +70,7 @@ def is_sound(message: DecodedFrame) -> bool:
     return encode(message.body) != b""
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @settings(max_examples=EXAMPLES)
 @given(st.data())
 def test_any_bytes_are_a_value(data: st.DataObject) -> None:
@@ -86,7 +86,7 @@ def test_any_bytes_are_a_value(data: st.DataObject) -> None:
     assert isinstance(decode_body(data.draw(st.sampled_from(BODIES)), raw), msgspec.Struct)
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @settings(max_examples=EXAMPLES)
 @given(st.sampled_from(SERVER_MESSAGE_TYPES) | st.text(max_size=10), st.sampled_from(BODIES), any_json)
 def test_any_valid_json_is_decoded_as_a_message(message_type: str, body_type: str, data: object) -> None:
@@ -138,7 +138,7 @@ def core(frame: dict[str, Any]) -> str | None:
     return json.dumps([reported.get("node", [reported.get(key) for key in ("node_id", "state", "term")])])
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @settings(max_examples=2 * EXAMPLES)
 @given(st.sampled_from(FRAMES), st.integers(1, 3), st.data())
 def test_mutated_messages_are_decoded_as_far_as_possible(raw: str, times: int, data: st.DataObject) -> None:

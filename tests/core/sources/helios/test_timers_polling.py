@@ -216,7 +216,7 @@ _HAPPENINGS: Final = st.lists(
 )
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @given(_HAPPENINGS)
 def test_rate_limit_is_respected_in_any_sequence(
     happenings: list[tuple[str, int | None, float, frozenset[RestCall], bool]],
@@ -250,7 +250,7 @@ def test_rate_limit_is_respected_in_any_sequence(
             quiet_until_ns = bench.now_ns + int(FIRST_LIMIT_PAUSE_S * NS)
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @given(_CALLS.filter(bool), st.lists(_STATUSES, max_size=40), st.lists(st.sampled_from([0.0, 0.3, 8.0]), min_size=1))
 def test_every_polled_resource_is_requested_eventually(
     wanted: frozenset[RestCall], statuses: list[int | None], answer_times_s: list[float]

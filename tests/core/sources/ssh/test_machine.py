@@ -207,6 +207,8 @@ _PROGRAM = """
 import asyncio
 from tests.core.sources.ssh.test_machine import machines_of
 
+pytestmark = pytest.mark.real_server
+
 async def wait(*_question):
     print(flush=True)
     await asyncio.Event().wait()

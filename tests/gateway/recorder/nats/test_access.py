@@ -7,6 +7,8 @@ import pytest
 from helios_desktop.core.config.secrets import Secrets, ServiceCredentials
 from helios_gateway.recorder.nats.access import find_access
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def secrets(tmp_path: Path) -> Secrets:

@@ -11,6 +11,8 @@ from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.client import NatsConnection
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize("login", [{"user": "gateway", "password": "s3cret"}, {"token": "s3cret"}])
 @pytest.mark.parametrize(("is_local", "is_allowed"), [(True, False), (False, True), (False, False)])

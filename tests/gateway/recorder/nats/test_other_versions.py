@@ -12,6 +12,8 @@ from helios_gateway.recorder.nats import other_versions
 from helios_gateway.recorder.nats.other_versions import OtherVersions
 from tests.gateway.served import until
 
+pytestmark = pytest.mark.slow
+
 
 class Streams:
     """JetStream, in which only the streams in `written` grow."""

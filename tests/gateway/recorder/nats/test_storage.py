@@ -2,7 +2,11 @@
 
 import re
 
+import pytest
+
 from helios_gateway.recorder.nats.storage import shared_name
+
+pytestmark = pytest.mark.slow
 
 
 def test_no_two_clusters_share_a_stream() -> None:

@@ -29,7 +29,7 @@ from helios_gateway.simulation.engine.network import NetworkProfile
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import RaftSettings, RequestVote
 from helios_gateway.simulation.engine.simulation import Simulation
-from tests.examples import HAS_MUTANTS, IS_FUZZING
+from tests.examples import IS_FUZZING
 from tests.gateway.simulation.engine.invariants import Safety, ViolationError
 
 FAST = RaftSettings(
@@ -41,7 +41,7 @@ FAST = RaftSettings(
     max_append_entries=4,
 )
 RESUME_WITHIN_S = 50 * FAST.election_max_s
-BLOCKS = 100 if IS_FUZZING else 1 if HAS_MUTANTS else 8
+BLOCKS = 100 if IS_FUZZING else 8
 SEEDS_PER_BLOCK = 40
 
 
@@ -124,7 +124,7 @@ def seconds_until_commits_resume(simulation: Simulation) -> float:
     return simulation.now_s - start_s
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @pytest.mark.parametrize("block", range(BLOCKS))
 def test_safety_properties_hold_and_commits_resume_after_faults(block: int) -> None:
     for seed in range(block * SEEDS_PER_BLOCK, (block + 1) * SEEDS_PER_BLOCK):
@@ -167,14 +167,14 @@ def first_violation(raft_class: type[Raft], seeds: int) -> ViolationError | None
     return None
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 def test_election_safety_check_detects_double_votes() -> None:
     violation = first_violation(VotesTwice, seeds=100)
     assert violation is not None
     assert violation.rule == "Election Safety"
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 def test_leader_completeness_check_detects_votes_for_outdated_logs() -> None:
     violation = first_violation(VotesForAnyLog, seeds=100)
     assert violation is not None

@@ -28,7 +28,7 @@ def by_node(events: list[SimulationEvent]) -> dict[str, list[SimulationEvent]]:
     return grouped
 
 
-@pytest.mark.slow
+@pytest.mark.fuzz
 @pytest.mark.parametrize("nodes", [3, 5])
 def test_each_node_reports_events_of_all_types_in_the_first_minutes(nodes: int) -> None:
     for seed in range(SEEDS):

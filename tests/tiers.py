@@ -1,0 +1,67 @@
+"""A pytest plugin that divides the tests into the quick tier of `make test` and the slow one of `make check`.
+
+A test is slow if it has the mark `slow` or `real_server`. With `slow(keep_every=10)`, each tenth case of a
+parametrized test stays quick. Without `--tier`, pytest runs the quick tier, or all tests in the paths that it is given.
+"""
+
+import os
+import re
+from collections import Counter
+from collections.abc import Generator
+from contextlib import nullcontext
+from pathlib import Path
+from typing import Final
+
+import pytest
+from filelock import FileLock
+
+_SLOW_MODULE: Final = re.compile(r"^pytestmark = \[?[^\]=]*mark\.(slow|real_server)\b(?!\()", re.MULTILINE)
+_MAX_WORKERS: Final = 8
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--tier", choices=("quick", "slow", "all"), help="default: quick; all if paths are given")
+
+
+def _tier(config: pytest.Config) -> str:
+    return config.getoption("tier") or ("all" if config.args_source is pytest.Config.ArgsSource.ARGS else "quick")
+
+
+def pytest_xdist_auto_num_workers(config: pytest.Config) -> int:
+    """Run single files in this process. Otherwise use one worker more than cores, because many tests wait."""
+    if all(".py" in argument for argument in config.args):
+        return 0
+    return min((os.cpu_count() or 1) + 1, _MAX_WORKERS)
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Do not even import a slow module in the quick tier: that takes time, and it may need other packages."""
+    is_module = collection_path.match("test_*.py")
+    return (
+        is_module and _tier(config) == "quick" and bool(_SLOW_MODULE.search(collection_path.read_text("utf-8")))
+    ) or None
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Deselect the other tier."""
+    if _tier(config) == "all":
+        return
+    cases: Counter[str] = Counter()
+    tiers: dict[str, list[pytest.Item]] = {"quick": [], "slow": []}
+    for item in items:
+        function = item.nodeid.partition("[")[0]
+        mark = item.get_closest_marker("real_server") or item.get_closest_marker("slow")
+        is_kept = mark is None or ("keep_every" in mark.kwargs and cases[function] % mark.kwargs["keep_every"] == 0)
+        cases[function] += 1
+        tiers["quick" if is_kept else "slow"].append(item)
+    items[:] = tiers.pop(_tier(config))
+    config.hook.pytest_deselected(items=tiers.popitem()[1])
+
+
+@pytest.hookimpl(wrapper=True, tryfirst=True)
+def pytest_runtest_protocol(item: pytest.Item) -> Generator[None, object, object]:
+    """Run the tests with real servers one at a time. Their time limit begins after the wait."""
+    is_shared = item.get_closest_marker("real_server") is not None and "PYTEST_XDIST_WORKER" in os.environ
+    # Each worker has its temporary folder inside the one of the run.
+    with FileLock(Path(item.config.option.basetemp).with_name("server.lock")) if is_shared else nullcontext():
+        return (yield)
