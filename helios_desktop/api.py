@@ -18,15 +18,6 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from helios_desktop.core.cluster.health import (
-    ClusterHealth,
-    Finding,
-    Health,
-    MemberHealth,
-    Reachability,
-    Reason,
-    Writes,
-)
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
@@ -38,6 +29,15 @@ from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import (
+    ClusterHealth,
+    Finding,
+    Health,
+    MemberHealth,
+    Reachability,
+    Reason,
+    Writes,
+)
 from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import Role
@@ -46,7 +46,7 @@ from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.given_files import as_recording, find_files
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, current_recording
-from helios_desktop.core.sources.source import Ask, Question
+from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.system.tasks import in_background
 
 __all__ = [

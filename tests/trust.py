@@ -7,7 +7,7 @@ from pathlib import Path
 
 import trustme
 
-from helios_desktop.core.sources.tls import Tls
+from helios_desktop.core.sources.net.tls import Tls
 
 
 @functools.cache

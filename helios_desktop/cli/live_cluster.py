@@ -16,7 +16,9 @@ from helios_desktop.cli.output import Output, ProgressLine, print_ending, print_
 from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, open_cluster_config
 from helios_desktop.cli.time_options import past_ns
-from helios_desktop.core.cluster.role_history import unknown_ns
+from helios_desktop.core.alerts.alerting import notifying
+from helios_desktop.core.alerts.channels import channels_of
+from helios_desktop.core.cluster.history.roles import unknown_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings import AlertSettings
@@ -29,7 +31,6 @@ from helios_desktop.core.model.formatting import duration_text, size_text
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Kind, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import (
     ConnectionFailure,
@@ -41,9 +42,8 @@ from helios_desktop.core.monitor.first_connection import (
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.notifications import channels_of
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.tasks import Tasks

@@ -7,11 +7,11 @@ from typing import Final, TextIO
 from helios_desktop.cli.event_lines import line_start
 from helios_desktop.cli.live_cluster import Listener, print_live
 from helios_desktop.cli.output import Output
-from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth, Writes
-from helios_desktop.core.cluster.replication import HIGH_LAG
+from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.formatting import log_time_text
+from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role

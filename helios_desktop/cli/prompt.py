@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractAsyncContextManager, contextmanager, nullcontext, suppress
 from typing import Any, ClassVar, Final, TextIO
 
-from helios_desktop.core.sources.source import Ask, Question
+from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.system.terminal import unescaped
 
 if sys.platform == "win32":

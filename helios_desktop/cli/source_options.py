@@ -24,11 +24,11 @@ from helios_desktop.core.config.resolve import SourceOptions, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
-from helios_desktop.core.sources.address import etcd_endpoints
 from helios_desktop.core.sources.address_parser import is_link
+from helios_desktop.core.sources.net.address import etcd_endpoints
+from helios_desktop.core.sources.net.endpoint import Ask
+from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.sources.registry import source_of_scheme
-from helios_desktop.core.sources.source import Ask
-from helios_desktop.core.sources.tls import NOT_VERIFIED
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 SOURCE_HELP: Final = (

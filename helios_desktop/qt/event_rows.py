@@ -15,7 +15,7 @@ from typing import Any, Final, TypeVar
 
 from PySide6.QtCore import QObject, Qt, QTimer, Signal
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.journal.reader import JournalReader

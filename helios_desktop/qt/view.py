@@ -5,10 +5,10 @@ from typing import Final
 
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health
-from helios_desktop.core.cluster.incident_story import IncidentStory
+from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.model.timestamps import NS

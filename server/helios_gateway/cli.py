@@ -121,7 +121,7 @@ def command(context: click.Context, /, **options: Any) -> None:
 def _serve(options: Mapping[str, Any]) -> None:
     """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
     from helios_desktop.core.config.resolve import SourceOptions  # noqa: PLC0415 - slow
-    from helios_desktop.core.sources.address import etcd_endpoints  # noqa: PLC0415 - slow
+    from helios_desktop.core.sources.net.address import etcd_endpoints  # noqa: PLC0415 - slow
     from helios_desktop.core.system.process import take_secrets  # noqa: PLC0415 - slow
     from helios_gateway import service  # noqa: PLC0415 - slow
     from helios_gateway.admission.limits import raise_open_files  # noqa: PLC0415 - slow

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from helios_desktop.core.cluster.health import ClusterHealth
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Incident
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import helios_desktop
 import helios_gateway
-from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.rpc.calls import Call
 
 SOURCES = {
     path.relative_to(folder.parent).as_posix(): path.read_text("utf-8")
@@ -17,6 +17,7 @@ SOURCES = {
     for path in folder.rglob("*.py")
 }
 ETCD = "helios_desktop/core/sources/etcd"
+CHANNEL = f"{ETCD}/rpc/channel.py"
 
 
 def files_with(pattern: str) -> set[str]:
@@ -37,13 +38,13 @@ def test_list_of_calls_is_read_only() -> None:
         "/etcdserverpb.Auth/Authenticate",
     }
     # The label of a metric names a service without calling it.
-    assert files_with(r"(?<!grpc_service=.)etcdserverpb\.|v3(lock|election)pb") == {f"{ETCD}/calls.py"}
+    assert files_with(r"(?<!grpc_service=.)etcdserverpb\.|v3(lock|election)pb") == {f"{ETCD}/rpc/calls.py"}
 
 
 def test_only_one_function_makes_grpc_calls() -> None:
-    assert files_with(r"^\s*(import (grpc|h2)|from (grpc|h2)(?!lib\.(const|exceptions) ))") == {f"{ETCD}/channel.py"}
+    assert files_with(r"^\s*(import (grpc|h2)|from (grpc|h2)(?!lib\.(const|exceptions) ))") == {CHANNEL}
     methods = (f"{one}{other}Method" for one in ("Unary", "Stream") for other in ("Unary", "Stream"))
-    assert calls_of(SOURCES[f"{ETCD}/channel.py"], *methods, "request", "write", "create_stream") == [
+    assert calls_of(SOURCES[CHANNEL], *methods, "request", "write", "create_stream") == [
         "UnaryUnaryMethod(self, call.value, call.request, call.response)"
     ]
 

@@ -11,7 +11,7 @@ import pytest
 
 from helios_desktop.cli.output import Output, ProgressLine
 from helios_desktop.cli.prompt import prompt_at
-from helios_desktop.core.sources.source import Question
+from helios_desktop.core.sources.net.endpoint import Question
 
 PASSPHRASE = Question("cp1", "Enter passphrase for key 'id':", is_secret=True)
 HOST_KEY = Question("cp2", "The authenticity of host 'cp2' can't be established.\nContinue?", is_secret=False)

@@ -16,8 +16,8 @@ from typing import Any, Final
 
 from helios_desktop import api
 from helios_desktop.cli.main import main
+from helios_desktop.core.alerts.channels import Notification, notification_record
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
-from helios_desktop.core.monitor.notifications import Notification, notification_record
 
 Description = dict[str, list[str]]
 NULL: Final = "null"

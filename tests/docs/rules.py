@@ -1,10 +1,9 @@
 """Generates docs/rules.md from the declarations of the rules."""
 
-from importlib import import_module
 from typing import Final
 
-from helios_desktop.core.cluster import rules
-from helios_desktop.core.cluster.rule import Rule, Scope
+from helios_desktop.core.cluster.rules.catalog import MODULES, RULES
+from helios_desktop.core.cluster.rules.rule import Rule, Scope
 
 HEAD: Final = """\
 # Rules
@@ -62,17 +61,17 @@ _SCOPES: Final = {Scope.CAUSE: "", Scope.EFFECT: "effect", Scope.CONDITION: "con
 
 def rules_page() -> str:
     """Return the page."""
-    return "\n".join([HEAD, *map(_row, rules.RULES.values()), MIXIN_HEAD, *map(_mixin_row, MIXIN_ALERTS), ""])
+    return "\n".join([HEAD, *map(_row, RULES.values()), MIXIN_HEAD, *map(_mixin_row, MIXIN_ALERTS), ""])
 
 
 def fires(rule: Rule) -> str:
     """Return when a rule fires: the docstring of its file, on one line."""
-    return " ".join((import_module(f"{rules.__name__}.{rule.name}").__doc__ or "").split())
+    return " ".join((MODULES[rule.name].__doc__ or "").split())
 
 
 def counterparts(alert: str) -> list[str]:
     """Return the names of the rules that cover an alert of the mixin."""
-    return [rule.name for rule in rules.RULES.values() if alert in rule.mixin_alerts]
+    return [rule.name for rule in RULES.values() if alert in rule.mixin_alerts]
 
 
 def _row(rule: Rule) -> str:

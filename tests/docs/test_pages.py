@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 from tests.docs.pages import DOCS, PAGES
 from tests.docs.troubleshooting import GROUPS
 

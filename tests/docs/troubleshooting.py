@@ -3,7 +3,7 @@
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 
 HEAD: Final = """\
 # Troubleshooting

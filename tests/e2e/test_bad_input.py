@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 
 Shell = Any  # the class is in conftest, which cannot be imported
 ADMIN = {"HELIOS_PASSWORD": "admin123"}

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.core.export.reported import read_page, section
-from tests.core.sources.etcd.logs.real_logs import real_lines
+from tests.core.sources.etcd_logs.real_logs import real_lines
 
 Shell = Any  # the class is in conftest, which cannot be imported
 

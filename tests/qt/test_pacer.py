@@ -8,7 +8,7 @@ from PySide6.QtCore import QElapsedTimer
 from PySide6.QtWidgets import QVBoxLayout, QWidget
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.inferred_events import inferred
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
 from helios_desktop.core.model.event import MonitorSuspended
 from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.qt import pacer as pacer_module

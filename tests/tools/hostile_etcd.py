@@ -20,15 +20,15 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecorderRun
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.allowance import MAX_FOUND_SESSIONS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from tests.core.sources.etcd.hostile_member import ATTACKS, METRICS, Asked, honest, serving
 

@@ -22,11 +22,11 @@ from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.live_cluster import alert_settings
 from helios_desktop.cli.output import json_text, write_all
 from helios_desktop.cli.step_lines import step_lines, step_record
+from helios_desktop.core.alerts.channels import channel_name, send_test
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
-from helios_desktop.core.monitor.notifications import channel_name, send_test
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.system.log_file import log_path
 from helios_desktop.core.system.system_libraries import has_display

@@ -28,7 +28,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.parts import PartFolder
 from helios_desktop.core.recordings.saving import Creator, concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
-from helios_desktop.core.sources.failures import CallError, Failure, explain
+from helios_desktop.core.sources.net.failures import CallError, Failure, explain
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.version import program_version

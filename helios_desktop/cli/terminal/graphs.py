@@ -14,9 +14,9 @@ from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, WARNING, Part, left, line, right
 from helios_desktop.cli.terminal.members import FRESH_NS, name_width
 from helios_desktop.cli.terminal.moment import Moment
-from helios_desktop.core.cluster.role_history import leadership_intervals
-from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import RANGE_STATS, Array, Series, SeriesKey, range_rpcs
+from helios_desktop.core.cluster.history.roles import leadership_intervals
+from helios_desktop.core.cluster.history.series import RANGE_STATS, Array, Series, SeriesKey, range_rpcs
+from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.model.formatting import (
     amount_text,
     bytes_text,

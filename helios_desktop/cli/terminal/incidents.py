@@ -10,13 +10,13 @@ from textual.content import Content
 
 from helios_desktop.cli.terminal.cells import CRITICAL, FAINT, QUIET, STRONG, WARNING, left, line, spread, wrapped
 from helios_desktop.cli.terminal.moment import Moment
-from helios_desktop.core.cluster.advice import cluster_steps
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.incident_story import EvidenceLine, incident_story
-from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.cluster.incidents.advice import cluster_steps
+from helios_desktop.core.cluster.incidents.story import EvidenceLine, incident_story
+from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
 from helios_desktop.core.model.formatting import date_text, length_text, minute_text, time_text
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 
 _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}

@@ -9,9 +9,8 @@ from textual.content import Content
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, STRONG, WARNING, Part, left, line, right
 from helios_desktop.cli.terminal.moment import Moment
-from helios_desktop.core.cluster.health import MemberHealth
-from helios_desktop.core.cluster.measured import quota_share
-from helios_desktop.core.cluster.rules import GRAPHS
+from helios_desktop.core.cluster.rules.catalog import GRAPHS
+from helios_desktop.core.cluster.rules.metrics import quota_share
 from helios_desktop.core.cluster.state import NodeState, observers_by_node
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
@@ -23,6 +22,7 @@ from helios_desktop.core.model.formatting import (
     size_text,
     time_text,
 )
+from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.timestamps import NS
 

@@ -6,13 +6,13 @@ from functools import cached_property
 from typing import Final
 
 from helios_desktop.cli.terminal.cells import widest
-from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth
-from helios_desktop.core.cluster.series import SeriesStore
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES
+from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import ShortNames, short_names

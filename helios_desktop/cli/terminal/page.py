@@ -13,9 +13,9 @@ from helios_desktop.cli.terminal.incidents import event_row, incident_row, why_r
 from helios_desktop.cli.terminal.members import member_rows
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.headline import headline_since_ns
-from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
+from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS

@@ -16,7 +16,7 @@ from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.tls import NOT_VERIFIED
+from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.system.command_line import is_utf_8
 from helios_desktop.core.system.terminal import unescaped
 from helios_gateway.demo.fault_client import DemoClient

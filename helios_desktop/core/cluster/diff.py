@@ -11,9 +11,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.health import LOST, MemberHealth, Writes
-from helios_desktop.core.cluster.replication import HIGH_LAG
-from helios_desktop.core.cluster.role_history import kept_since_ns, leaderless_ns, unknown_ns
+from helios_desktop.core.cluster.health.replication import HIGH_LAG
+from helios_desktop.core.cluster.history.roles import kept_since_ns, leaderless_ns, unknown_ns
 from helios_desktop.core.cluster.state import (
     STALE_AFTER_NS,
     ClusterState,
@@ -23,6 +22,7 @@ from helios_desktop.core.cluster.state import (
     observers_by_node,
 )
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import LOST, MemberHealth, Writes
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.observation import Phase

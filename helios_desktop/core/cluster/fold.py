@@ -18,8 +18,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster import inferred_events, view
-from helios_desktop.core.cluster.connection_stats import (
+from helios_desktop.core.cluster import view
+from helios_desktop.core.cluster.health.members import after_peer_change
+from helios_desktop.core.cluster.ingest import inferred_events
+from helios_desktop.core.cluster.ingest.connection_stats import (
     apply_reading,
     apply_tick,
     close_connection,
@@ -27,12 +29,11 @@ from helios_desktop.core.cluster.connection_stats import (
     gap_event,
     gaps_after,
 )
-from helios_desktop.core.cluster.counter_samples import sample_reported, sample_resting
-from helios_desktop.core.cluster.deduplicate import complete_pushes, fill_push, merge_duplicate, remember_events
-from helios_desktop.core.cluster.membership import after_peer_change
-from helios_desktop.core.cluster.report_limits import limit_reading
+from helios_desktop.core.cluster.ingest.counter_samples import sample_reported, sample_resting
+from helios_desktop.core.cluster.ingest.duplicates import complete_pushes, fill_push, merge_duplicate, remember_events
+from helios_desktop.core.cluster.ingest.limits import limit_reading
+from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
-from helios_desktop.core.cluster.subscriptions import after_subscribe
 from helios_desktop.core.model.event import ConnectionEvent, Event
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS, PUSHED, DecodedFrame, Malformed, PeerChange

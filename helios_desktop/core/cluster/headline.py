@@ -3,21 +3,21 @@
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.evidence import Evidence
-from helios_desktop.core.cluster.facts import Facts
-from helios_desktop.core.cluster.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
-from helios_desktop.core.cluster.rule import Scope
-from helios_desktop.core.cluster.rules import RULES
-from helios_desktop.core.cluster.rules.open_files import limit_text
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.process.open_files import limit_text
+from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""

@@ -2,9 +2,9 @@
 
 from collections.abc import Callable
 
-from helios_desktop.core.cluster.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import SeriesStore
+from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
 from helios_desktop.core.model.observation import Observation

@@ -12,9 +12,9 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.health import ClusterHealth, Reachability
 from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Observation, Phase

@@ -9,30 +9,22 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
-from helios_desktop.core.cluster.evidence import Evidence
-from helios_desktop.core.cluster.facts import Facts
 from helios_desktop.core.cluster.headline import find_blind_spot, sum_up, sum_up_connections
-from helios_desktop.core.cluster.health import (
-    LOST,
-    ClusterHealth,
-    Finding,
-    Health,
-    MemberHealth,
-    Reachability,
-    Reason,
-    Writes,
-)
-from helios_desktop.core.cluster.incidents import update_incidents
-from helios_desktop.core.cluster.inferred_events import inferred
-from helios_desktop.core.cluster.leadership import Leadership, find_leadership
-from helios_desktop.core.cluster.membership import after_member_list, forget_old_changes, with_change
-from helios_desktop.core.cluster.nodes import collect_nodes
-from helios_desktop.core.cluster.reachability import assess_members
-from helios_desktop.core.cluster.retrospect import look_back, proved_outages
-from helios_desktop.core.cluster.role_history import update_role_spans
-from helios_desktop.core.cluster.rule import Scope
-from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.health.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership, find_leadership
+from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
+from helios_desktop.core.cluster.health.nodes import collect_nodes
+from helios_desktop.core.cluster.health.proved import look_back, proved_outages
+from helios_desktop.core.cluster.health.reachability import assess_members
+from helios_desktop.core.cluster.health.role_spans import update_role_spans
+from helios_desktop.core.cluster.health.writes import judge_writes, track_majority, track_progress, update_outages
+from helios_desktop.core.cluster.incidents.grouping import update_incidents
+from helios_desktop.core.cluster.ingest.inferred_events import inferred
+from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, status_resumed_ns
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import (
     MAX_SPANS,
     BlindSpan,
@@ -42,9 +34,17 @@ from helios_desktop.core.cluster.state import (
     ObserverState,
     WriteHistory,
 )
-from helios_desktop.core.cluster.subscriptions import health_without_status, status_resumed_ns
-from helios_desktop.core.cluster.writes import judge_writes, track_majority, track_progress, update_outages
 from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, TermChange
+from helios_desktop.core.model.health import (
+    LOST,
+    ClusterHealth,
+    Finding,
+    Health,
+    MemberHealth,
+    Reachability,
+    Reason,
+    Writes,
+)
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.observation import MONITOR, Kind, Observation
 from helios_desktop.core.model.report import Role

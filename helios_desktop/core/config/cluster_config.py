@@ -12,12 +12,12 @@ from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
+from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
+from helios_desktop.core.sources.net.endpoint import Ask, Endpoint
+from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import Ask, Endpoint
-from helios_desktop.core.sources.tls import Tls
 
 _UNLIMITED_BYTES: Final = 2**62
 

@@ -21,13 +21,13 @@ from helios_desktop.core.config.cluster_config import (
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address, AddressError, parse_jump_hosts, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
-from helios_desktop.core.sources.credentials import Credentials, clean_token
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.address import Address, AddressError, parse_jump_hosts, short_name
+from helios_desktop.core.sources.net.credentials import Credentials, clean_token
+from helios_desktop.core.sources.net.endpoint import Ask, Question
+from helios_desktop.core.sources.net.failures import explain
+from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
 from helios_desktop.core.sources.registry import SOURCES, source_of_scheme
-from helios_desktop.core.sources.source import Ask, Question
-from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
 from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name

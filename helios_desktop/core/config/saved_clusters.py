@@ -35,7 +35,7 @@ from helios_desktop.core.config.toml_file import (
     write_atomically,
 )
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
 
 FILE: Final = "profiles.toml"
 _SECTION: Final = "profiles"

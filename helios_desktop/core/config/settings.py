@@ -7,12 +7,12 @@ from typing import Annotated, Final, Literal, get_args
 from msgspec import Meta, Struct
 
 from helios_desktop.core.config.setting_schema import setting_info
-from helios_desktop.core.model.alert import AlertKind
 
 ThemeChoice = Literal["system", "light", "dark"]
 TimesChoice = Literal["utc", "local", "relative"]
 Day = Literal["mon", "tue", "wed", "thu", "fri", "sat", "sun"]
 
+AlertKind = Literal["incident", "observer_lost", "not_recording"]
 ALL_KINDS: Final[frozenset[AlertKind]] = frozenset(get_args(AlertKind))
 ALL_DAYS: Final[tuple[Day, ...]] = get_args(Day)
 _TIME: Final = r"([01][0-9]|2[0-3]):[0-5][0-9]"

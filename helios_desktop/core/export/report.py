@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from jinja2 import DictLoader, Environment, StrictUndefined, Template
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.incident_story import incident_story
+from helios_desktop.core.cluster.incidents.story import incident_story
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.meta import merged_quality

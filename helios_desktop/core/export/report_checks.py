@@ -12,18 +12,18 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from helios_desktop.core.cluster.evidence import Evidence
-from helios_desktop.core.cluster.facts import Facts
-from helios_desktop.core.cluster.health import Reachability
-from helios_desktop.core.cluster.leadership import find_leadership
-from helios_desktop.core.cluster.role_history import role_intervals
-from helios_desktop.core.cluster.rule import Graph, Rule, takes_part
-from helios_desktop.core.cluster.rules import GRAPHS, RULES
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import find_leadership
+from helios_desktop.core.cluster.health.writes import judge_writes
+from helios_desktop.core.cluster.history.roles import role_intervals
+from helios_desktop.core.cluster.rules.catalog import GRAPHS, RULES
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Graph, Rule, takes_part
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.cluster.writes import judge_writes
 from helios_desktop.core.export.report_graphs import GRAPH_KINDS, Curves, Range, line_name
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.model.formatting import age_text, count_text
+from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.sentences import members_text, names_text, plural
 from helios_desktop.core.model.timestamps import NS
 

@@ -13,14 +13,14 @@ from typing import Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.cluster.health import LOST
-from helios_desktop.core.cluster.incident_story import IncidentStory
-from helios_desktop.core.cluster.role_history import role_intervals
-from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s, range_rpcs
+from helios_desktop.core.cluster.history.roles import role_intervals
+from helios_desktop.core.cluster.history.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s, range_rpcs
+from helios_desktop.core.cluster.incidents.story import IncidentStory
+from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.model.formatting import Clock, amount_text, bytes_text, duration_text, latency_text
+from helios_desktop.core.model.health import LOST
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
 from helios_desktop.core.model.timestamps import NS

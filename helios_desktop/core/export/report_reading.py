@@ -15,8 +15,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
-from helios_desktop.core.cluster.role_history import MAX_ROLE_SPANS
-from helios_desktop.core.cluster.series import SamplesError, restore_series, with_leading_gap
+from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS
+from helios_desktop.core.cluster.history.series import SamplesError, restore_series, with_leading_gap
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.export import report_summary
 from helios_desktop.core.export.progress import Job

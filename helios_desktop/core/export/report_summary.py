@@ -5,15 +5,15 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.health import ClusterHealth
-from helios_desktop.core.cluster.rule import Scope
-from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event import summary as event_summary
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Ending, Incident, Outage
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.sentences import as_sentence

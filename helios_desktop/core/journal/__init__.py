@@ -1,0 +1,1 @@
+"""The SQLite file of a recording: its schema, writer, reader, search and retention."""

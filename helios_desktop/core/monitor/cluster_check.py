@@ -6,18 +6,18 @@ from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, aclosing, nullcontext, suppress
 from typing import Final
 
-from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.monitor.first_connection import OUTAGE_CAUSES
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
-from helios_desktop.core.sources.failures import has_server_certificate_expired
-from helios_desktop.core.sources.retry import needs_user
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import has_server_certificate_expired
+from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.ssh.machine import SshMachines
 from helios_desktop.core.system.tasks import in_background
 

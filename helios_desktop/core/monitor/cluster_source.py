@@ -4,9 +4,9 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.projection import Listener
-from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus

@@ -6,15 +6,14 @@ from contextlib import AsyncExitStack, asynccontextmanager, suppress
 from typing import Final
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.rules.certificate import EXPIRES_DAYS
+from helios_desktop.core.cluster.rules.tls.certificate import EXPIRES_DAYS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Observation, Phase, tick
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
     CheckOptions,
@@ -27,16 +26,18 @@ from helios_desktop.core.sources.check_results import (
     ok,
     skipped,
 )
-from helios_desktop.core.sources.failures import CallError, Failure, detail_of
-from helios_desktop.core.sources.http import CONNECT_TIMEOUT_S
-from helios_desktop.core.sources.network_errors import CONNECT_ERRORS, failure_of_error
-from helios_desktop.core.sources.proxies import proxy_of
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.net.http import CONNECT_TIMEOUT_S
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
+from helios_desktop.core.sources.net.proxies import proxy_of
+from helios_desktop.core.sources.net.streams import certificate_of, open_stream
+from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, client_certificate
+from helios_desktop.core.sources.net.tls_diagnosis import diagnose, find_rejection
+from helios_desktop.core.sources.net.x509 import X509
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import Endpoint, SessionOptions
-from helios_desktop.core.sources.streams import certificate_of, open_stream
-from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, client_certificate
-from helios_desktop.core.sources.tls_diagnosis import diagnose, find_rejection
-from helios_desktop.core.sources.x509 import X509
+from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
 
 METRICS_WITHIN_S: Final = 6.0

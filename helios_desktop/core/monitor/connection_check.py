@@ -6,7 +6,6 @@ from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import (
     STATUS_WITHIN_S,
     WATCH_S,
@@ -15,6 +14,7 @@ from helios_desktop.core.sources.check_results import (
     Outcome,
     step_name,
 )
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.registry import SOURCES
 
 _REQUIRED: Final = {

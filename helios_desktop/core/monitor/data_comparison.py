@@ -5,11 +5,11 @@ from dataclasses import dataclass
 from itertools import chain
 from typing import Final
 
-from helios_desktop.core.cluster import procedures
-from helios_desktop.core.cluster.data_comparison import ComparedData, comparisons
+from helios_desktop.core.cluster.health.data_comparison import ComparedData, comparisons
+from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.sentences import names_text
-from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.source import ComparingSession
 
 MAX_COMPARISONS: Final = 4

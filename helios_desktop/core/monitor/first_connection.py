@@ -5,13 +5,13 @@ from dataclasses import dataclass
 from enum import IntEnum, auto
 from typing import Final
 
-from helios_desktop.core.cluster.connection_stats import missing_status_cause
+from helios_desktop.core.cluster.ingest.connection_stats import missing_status_cause
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.messages import Malformed, ServerError
 from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.failures import explain, has_server_certificate_expired
+from helios_desktop.core.sources.net.failures import explain, has_server_certificate_expired
 from helios_desktop.core.system.terminal import printable
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0

@@ -10,7 +10,7 @@ from typing import Any
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.tasks import Tasks, shielded
 
 OnMonitor = Callable[[Monitor], None]

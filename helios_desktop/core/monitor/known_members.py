@@ -19,8 +19,8 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS
-from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.root import check_trusted

@@ -35,10 +35,10 @@ from helios_desktop.core.monitor.allowance import (
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.polling import messages_to_poll
 from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials, RefusedPasswords
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
+from helios_desktop.core.sources.net.retry import UnattendedRetries
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.retry import UnattendedRetries
 from helios_desktop.core.sources.source import Identity, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
 

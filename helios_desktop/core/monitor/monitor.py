@@ -28,10 +28,10 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
-from helios_desktop.core.cluster.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
+from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
+from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
-from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES
@@ -61,8 +61,8 @@ from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.member_sessions import MemberSessions
 from helios_desktop.core.monitor.relay import NamedCheckpoint, read_relayed
 from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
-from helios_desktop.core.sources.credentials import RefusedPasswords
-from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.net.credentials import RefusedPasswords
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download
 

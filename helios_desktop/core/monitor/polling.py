@@ -2,7 +2,7 @@
 
 from typing import Final
 
-from helios_desktop.core.cluster.connection_stats import is_missing_status, is_reported_down
+from helios_desktop.core.cluster.ingest.connection_stats import is_missing_status, is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.messages import (
     Body,

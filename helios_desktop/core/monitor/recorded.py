@@ -22,7 +22,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor, Relay
 from helios_desktop.core.recordings.fetching import fetch_history
-from helios_desktop.core.sources.credentials import RefusedPasswords
+from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.files import is_locked, remove, remove_lock
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.threads import in_thread

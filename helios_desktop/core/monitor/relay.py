@@ -22,7 +22,7 @@ from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import safe_name
-from helios_desktop.core.sources.address import short_name
+from helios_desktop.core.sources.net.address import short_name
 
 PROTOCOL: Final = f"helios-observations-{FOLD_VERSION}"
 OFFERED_PROTOCOLS: Final = (PROTOCOL, "helios-observations-35")

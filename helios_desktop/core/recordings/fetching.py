@@ -20,7 +20,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import NOT_FETCHED, RecordingGap
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.recordings.saving import insert
-from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.source import MAX_RECORDING_NS, Download
 from helios_desktop.core.system.threads import in_thread
 

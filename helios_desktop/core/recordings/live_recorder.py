@@ -3,8 +3,8 @@
 from collections.abc import Mapping, Sequence
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
+from helios_desktop.core.cluster.history.series import Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import ClusterProjection
-from helios_desktop.core.cluster.series import Versions, new_samples, versions
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer import Checkpoint, NewRun
 from helios_desktop.core.model.event import RecordedObservation

@@ -19,9 +19,9 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.saving import Creator, needs_rebuild, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
-from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 

@@ -12,7 +12,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.cluster.role_history import LeadershipInterval, kept_since_ns, leadership_intervals
+from helios_desktop.core.cluster.history.roles import LeadershipInterval, kept_since_ns, leadership_intervals
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.chunk import ChunkHeader
 from helios_desktop.core.journal.database import select_integers

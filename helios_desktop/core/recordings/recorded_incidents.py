@@ -6,7 +6,7 @@ from itertools import chain
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from helios_desktop.core.cluster.incidents import open_incident_events
+from helios_desktop.core.cluster.incidents.grouping import open_incident_events
 from helios_desktop.core.journal.copying import Within
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import opened

@@ -9,9 +9,9 @@ from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.projection import Listener
-from helios_desktop.core.cluster.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES, Failure

@@ -8,9 +8,9 @@ from dataclasses import dataclass, replace
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.history.series import SeriesStore, Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
-from helios_desktop.core.cluster.series import SeriesStore, Versions, new_samples, versions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.copying import TimeSlice, Within, gaps_within, notes_within, split_at_holes
 from helios_desktop.core.journal.database import check_cancelled

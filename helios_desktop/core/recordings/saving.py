@@ -15,7 +15,7 @@ from typing import Final
 from msgspec.structs import replace as replace_fields
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.series import SamplesError, longest_samples, split_samples
+from helios_desktop.core.cluster.history.series import SamplesError, longest_samples, split_samples
 from helios_desktop.core.journal.chunk import inflate
 from helios_desktop.core.journal.copying import (
     CopyPart,

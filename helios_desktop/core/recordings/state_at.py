@@ -12,11 +12,18 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
 from helios_desktop.core.cluster.diff import Difference, FactChange, FactKind, difference
-from helios_desktop.core.cluster.event_log import AROUND_NS, MAX_EXAMINED, NOTABLE, EventLog, RelatedEvent, most_related
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
+from helios_desktop.core.cluster.history.event_log import (
+    AROUND_NS,
+    MAX_EXAMINED,
+    NOTABLE,
+    EventLog,
+    RelatedEvent,
+    most_related,
+)
+from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series, with_leading_gap
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
-from helios_desktop.core.cluster.series import SamplesError, SeriesStore, restore_series, with_leading_gap
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.search import Search, first_led_ns, latest_events

@@ -5,7 +5,7 @@ import re
 from dataclasses import replace
 from typing import Final
 
-from helios_desktop.core.sources.address import (
+from helios_desktop.core.sources.net.address import (
     ETCD_PORTS,
     Address,
     AddressError,

@@ -7,7 +7,7 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import SERVER, Failure, explain
+from helios_desktop.core.sources.net.failures import SERVER, Failure, explain
 
 WATCH_S: Final = 6.0
 """Slightly more than a Helios gateway's status period."""

@@ -14,11 +14,11 @@ from typing import Any, Final, Protocol, runtime_checkable
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
-from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, RefusedPasswords
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import RefusedPasswords
+from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.reader import Reader
-from helios_desktop.core.sources.tls import Tls
 
 Download = Callable[[int, int, Path], Awaitable[bool]]
 """`SourceSession.download_recording`"""
@@ -29,54 +29,6 @@ NO_PAST: Final = (
     "No access to logs: --since reads etcd's logs on its machines. Use ssh://HOST, or “sudo helios-desktop etcd” on a "
     "member. For a recorder's history, use “helios-desktop fetch”."
 )
-
-
-@dataclass(frozen=True, slots=True)
-class Question:
-    """What must be asked of the user before a connection can be made.
-
-    host:      the machine that it is about
-    text:      as the program that asks has written it, without control characters; it can have several lines
-    is_secret: the answer is a password or passphrase. Otherwise it is a confirmation, and the answer is "yes"
-    """
-
-    host: str
-    text: str
-    is_secret: bool
-
-
-Ask = Callable[[Question], Awaitable[str | None]]
-"""Returns the answer, or None if the user declines. If it is cancelled, the question is withdrawn."""
-
-
-@dataclass(frozen=True)
-class Endpoint:
-    """How to connect to one server.
-
-    allows_plain_text:   whether secrets may be sent unencrypted to another machine
-    opaque_token_life_s: the assumed lifetime of tokens that do not contain one
-    login_path:          tried before the known paths if it is not empty
-    metrics_port:        where the server has its metrics, 0 to try the usual ports
-    ask:                 None if there is no user to ask, as in a service
-    cluster:             the addresses that the user gave. Endpoints with the same ones share SSH logins and answers
-    jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
-    """
-
-    address: Address
-    credentials: Credentials = field(repr=False)
-    tls: Tls = field(default_factory=Tls)
-    allows_plain_text: bool = False
-    opaque_token_life_s: float = OPAQUE_TOKEN_LIFE_S
-    login_path: str = ""
-    metrics_port: int = 0
-    ask: Ask | None = None
-    cluster: tuple[Address, ...] = ()
-    jump_hosts: tuple[Address, ...] = ()
-
-    @property
-    def may_send_secrets(self) -> bool:
-        """Return False if a password or token would cross the network unencrypted, and the user did not allow it."""
-        return self.address.is_encrypted or self.address.may_be_local or self.allows_plain_text
 
 
 @dataclass(frozen=True)

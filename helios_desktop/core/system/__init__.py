@@ -1,0 +1,1 @@
+"""What depends on the operating system or the event loop: files, tasks, threads, the log, and running as root."""

@@ -1,0 +1,1 @@
+"""Alerts on the desktop: notifications and the tray icon."""

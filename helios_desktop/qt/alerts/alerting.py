@@ -8,11 +8,11 @@ from pathlib import Path
 from msgspec import Struct
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.core.cluster.event_log import event_of_alert
-from helios_desktop.core.model.alert import Alert
-from helios_desktop.core.monitor.alerting import ClusterAlerting
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.alert_event import event_of_alert
+from helios_desktop.core.alerts.alerting import ClusterAlerting
+from helios_desktop.core.alerts.notifier import Notifier, local_time
 from helios_desktop.core.monitor.fleet import Fleet, OpenCluster
-from helios_desktop.core.monitor.notifier import Notifier, local_time
 from helios_desktop.core.monitor.recorded import notification_log_of
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings

@@ -8,11 +8,12 @@ from msgspec import Struct
 from msgspec.structs import replace
 from PySide6.QtCore import QObject, Signal
 
-from helios_desktop.core.cluster.alerts import MAX_CHECK_INTERVAL_NS
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.model.alert import Alert, AlertKind
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.conditions import MAX_CHECK_INTERVAL_NS
+from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, length_text, time_text
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.tasks import Tasks

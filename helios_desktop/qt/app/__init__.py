@@ -1,0 +1,1 @@
+"""The running program: its start, its windows, and the single instance."""

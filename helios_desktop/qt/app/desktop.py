@@ -24,7 +24,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.retention import RetentionLimits
-from helios_desktop.core.sources.source import Ask, Question
+from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.process import exit_signals
 from helios_desktop.core.system.root import resolve_output

@@ -15,7 +15,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.core.sources.source import Ask
+from helios_desktop.core.sources.net.endpoint import Ask
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 

@@ -8,13 +8,13 @@ from msgspec import Struct
 from PySide6.QtCore import QPointF, QRectF, QSettings, Qt
 from PySide6.QtGui import QPainter, QPaintEvent
 
-from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import SUFFIX
 from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, minute_text, size_text
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of

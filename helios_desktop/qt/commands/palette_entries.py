@@ -7,11 +7,11 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.health import MemberHealth
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
+from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import as_sentence

@@ -1,0 +1,1 @@
+"""The Connect dialog, its connection check, and the other ways to open a cluster."""

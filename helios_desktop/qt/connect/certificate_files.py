@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.formatting import TimeStyle, date_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.tls import Tls, TrustError
-from helios_desktop.core.sources.x509 import read_pem
+from helios_desktop.core.sources.net.tls import Tls, TrustError
+from helios_desktop.core.sources.net.x509 import read_pem
 
 _MAX_BYTES: Final = 2**20
 _KEY: Final = b"PRIVATE KEY-----"

@@ -6,7 +6,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
-from helios_desktop.core.sources.address import Address, AddressError, etcd_endpoints
 from helios_desktop.core.sources.address_parser import (
     LinkError,
     address_in,
@@ -14,6 +13,7 @@ from helios_desktop.core.sources.address_parser import (
     parse_addresses,
     split_addresses,
 )
+from helios_desktop.core.sources.net.address import Address, AddressError, etcd_endpoints
 
 FILES: Final = ("ca_file", "cert_file", "key_file")
 _LOGIN: Final = ("username", "password")

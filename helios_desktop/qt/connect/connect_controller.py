@@ -15,9 +15,9 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, load_creden
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, hand_over, keep_logins
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.address import AddressError
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_connection, needs_data_hashes
 from helios_desktop.qt.connect.compare_dialog import CompareDialog

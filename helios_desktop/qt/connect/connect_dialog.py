@@ -12,9 +12,9 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.choices import GATEWAY, LOGS, SSH, DialogChoice
 from helios_desktop.qt.connect.connect_form import ConnectForm
-from helios_desktop.qt.connect.connection_test import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.fields import FIELD_PX, LABEL_PX
 from helios_desktop.qt.connect.log_files import LogFiles
 from helios_desktop.qt.connect.targets import TargetError, make_config

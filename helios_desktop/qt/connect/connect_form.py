@@ -16,10 +16,10 @@ from PySide6.QtWidgets import QCheckBox, QComboBox, QHBoxLayout, QLineEdit, QPus
 
 from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, clean_token
-from helios_desktop.core.sources.tls import NOT_VERIFIED, Tls
+from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, clean_token
+from helios_desktop.core.sources.net.tls import NOT_VERIFIED, Tls
 from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
 from helios_desktop.qt.connect.choices import CHOICES, FILES, GATEWAY, LOGS, SSH, ConnectChoice, choice_of, guess_choice
 from helios_desktop.qt.connect.fields import LABEL_PX, AddressField, ChoiceBar, FormRow

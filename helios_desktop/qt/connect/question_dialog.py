@@ -7,8 +7,8 @@ from typing import Final
 from PySide6.QtWidgets import QApplication, QDialog, QLineEdit, QPushButton, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.source import Ask, Question
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.qt.style.style_sheet import PAD
 from helios_desktop.qt.style.theme import theme_of
 from helios_desktop.qt.widgets.dialogs import ModalDialog, show_dialog

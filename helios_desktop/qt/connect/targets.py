@@ -13,10 +13,10 @@ from helios_desktop.core.config.cluster_config import (
     with_tls,
 )
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.sources.address import Address, AddressError, jump_hosts_text, parse_jump_hosts, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses, parse_server_name
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.tls import Tls, TrustError
+from helios_desktop.core.sources.net.address import Address, AddressError, jump_hosts_text, parse_jump_hosts, short_name
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.tls import Tls, TrustError
 
 Field = Literal["address", "jump_host", "files", "server_name", "plain_text", "token"]
 

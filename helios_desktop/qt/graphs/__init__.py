@@ -1,0 +1,1 @@
+"""The panel of graphs: latency, commits and the lanes of the members."""

@@ -6,9 +6,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.replication import IN_FLIGHT_LAG, SLOW_MS
-from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import (
+from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG, SLOW_MS
+from helios_desktop.core.cluster.history.series import (
     RANGE_STATS,
     ROUND_TRIP_VALID_S,
     Sampled,
@@ -19,6 +18,7 @@ from helios_desktop.core.cluster.series import (
     is_heartbeat,
     range_rpcs,
 )
+from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (

@@ -7,9 +7,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.series import SUMMED_UP_S, Sampled, longest_gap_s
+from helios_desktop.core.cluster.history.series import SUMMED_UP_S, Sampled, longest_gap_s
+from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.cluster.subscriptions import off_spans
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.incident import Incident

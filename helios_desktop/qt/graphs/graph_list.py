@@ -17,8 +17,8 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
-from helios_desktop.core.cluster.series import SeriesKey
-from helios_desktop.core.cluster.subscriptions import off_since_ns
+from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.definitions import COMMIT_RATE, METRIC
 from helios_desktop.qt.graphs.overview import COLUMNS, GraphOverview, graph_overview

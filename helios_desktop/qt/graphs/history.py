@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final, NamedTuple, Protocol
 
-from helios_desktop.core.cluster.series import CAPACITY, Sampled, SeriesKey, SeriesStore
+from helios_desktop.core.cluster.history.series import CAPACITY, Sampled, SeriesKey, SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events

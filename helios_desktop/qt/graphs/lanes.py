@@ -11,9 +11,8 @@ from msgspec.structs import replace
 from PySide6.QtCore import QPointF, QRectF
 from PySide6.QtGui import QColor, QFont, QPainter
 
-from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.cluster.health import LOST, ClusterHealth, MemberHealth, Reachability
-from helios_desktop.core.cluster.role_history import (
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.history.roles import (
     LeadershipInterval,
     RoleInterval,
     leadership_intervals,
@@ -21,6 +20,7 @@ from helios_desktop.core.cluster.role_history import (
 )
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
+from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import Role

@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 
 import numpy as np
 
-from helios_desktop.core.cluster.series import Sampled, SeriesKey
-from helios_desktop.core.cluster.subscriptions import off_since_ns
+from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text, two_digits
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.definitions import METRIC, GraphDefinition

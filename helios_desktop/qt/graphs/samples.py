@@ -7,7 +7,7 @@ from typing import Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.cluster.series import Sampled
+from helios_desktop.core.cluster.history.series import Sampled
 
 FRESH_S: Final = 20.0
 """A value is current for this long: the slowest source reports one every 15 s."""

@@ -9,7 +9,7 @@ from PySide6.QtCore import (
     QSettings,
 )
 
-from helios_desktop.core.cluster.series import SeriesKey, is_heartbeat
+from helios_desktop.core.cluster.history.series import SeriesKey, is_heartbeat
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.qt.graphs.definitions import (
     COMMIT_RATE,

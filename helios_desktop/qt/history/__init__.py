@@ -1,0 +1,1 @@
+"""Looking back: the history bar, replay, notes, and saving a recording."""

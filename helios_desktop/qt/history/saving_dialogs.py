@@ -11,7 +11,7 @@ from typing import Final
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QButtonGroup, QRadioButton, QWidget
 
-from helios_desktop.core.cluster.incident_story import IncidentStory
+from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.journal.manifest import Manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX

@@ -26,9 +26,9 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QToolTip, QVBoxLayout, QWidget
 
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for

@@ -9,9 +9,9 @@ from typing import Final
 import msgspec
 from PySide6.QtCore import Signal
 
-from helios_desktop.core.cluster import advice
-from helios_desktop.core.cluster.event_log import AROUND_NS, RelatedEvent, Relation, related_events
-from helios_desktop.core.cluster.rule import Step
+from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEvent, Relation, related_events
+from helios_desktop.core.cluster.incidents import advice
+from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.changes import change_rows
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.journal.errors import FAILURES

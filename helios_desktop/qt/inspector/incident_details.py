@@ -9,14 +9,14 @@ from typing import Final
 
 from PySide6.QtGui import QGuiApplication, QImage
 
-from helios_desktop.core.cluster.advice import cluster_steps
-from helios_desktop.core.cluster.connectivity import peer_links
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.incident_story import EvidenceLine, IncidentStory
+from helios_desktop.core.cluster.health.connectivity import peer_links
+from helios_desktop.core.cluster.incidents.advice import cluster_steps
+from helios_desktop.core.cluster.incidents.story import EvidenceLine, IncidentStory
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.recordings.state_at import EmptyError, state_then
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread

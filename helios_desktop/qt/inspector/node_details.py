@@ -9,13 +9,12 @@ from typing import Final
 
 from PySide6.QtGui import QGuiApplication
 
-from helios_desktop.core.cluster.advice import node_steps
-from helios_desktop.core.cluster.health import MemberHealth
-from helios_desktop.core.cluster.replication import LinkHealth, find_links
-from helios_desktop.core.cluster.series import MAX_METRICS
-from helios_desktop.core.cluster.space import forecast_text
+from helios_desktop.core.cluster.health.replication import LinkHealth, find_links
+from helios_desktop.core.cluster.history.series import MAX_METRICS
+from helios_desktop.core.cluster.incidents.advice import node_steps
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.cluster.rules.storage.space import forecast_text
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
-from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (
@@ -30,6 +29,7 @@ from helios_desktop.core.model.formatting import (
     signed_text,
     size_text,
 )
+from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.report import MemberReport, Role
 from helios_desktop.core.model.sentences import plural
@@ -37,9 +37,9 @@ from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, Outcome, step_name
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,

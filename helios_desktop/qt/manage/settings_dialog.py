@@ -20,11 +20,11 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from helios_desktop.core.alerts.channels import channel_name, send_test
 from helios_desktop.core.config.setting_schema import Section, Setting, sections_of
 from helios_desktop.core.config.settings import Settings
 from helios_desktop.core.config.settings_file import SettingsError
 from helios_desktop.core.model.formatting import with_unit
-from helios_desktop.core.monitor.notifications import channel_name, send_test
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for

@@ -7,7 +7,7 @@ from PySide6.QtCore import QByteArray, QPointF, QRectF, Qt
 from PySide6.QtGui import QColor, QIcon, QPainter, QPixmap
 from PySide6.QtSvg import QSvgRenderer
 
-from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.report import Role
 
 ICON_PX: Final = 16

@@ -13,7 +13,7 @@ from PySide6.QtCore import QDir, Qt
 from PySide6.QtGui import QColor, QFont, QFontDatabase, QIcon, QPalette
 from PySide6.QtWidgets import QApplication, QWidget
 
-from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.report import Role
 from helios_desktop.qt.style.style_sheet import BODY, MONO, style_sheet
 

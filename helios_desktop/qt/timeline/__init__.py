@@ -1,0 +1,1 @@
+"""The timeline of events and incidents, with its filter and its export dialog."""

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 import numpy as np
 import numpy.typing as npt
 
-from helios_desktop.core.cluster.event_log import EventLog, Int64s
+from helios_desktop.core.cluster.history.event_log import EventLog, Int64s
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_of_type
 from helios_desktop.core.model.event_types import EVENT_TYPES, PERIODIC_TYPES

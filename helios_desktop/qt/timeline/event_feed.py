@@ -10,7 +10,7 @@ from typing import Final
 import numpy as np
 from PySide6.QtCore import QObject, QTimer, Signal
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search, SearchPage
 from helios_desktop.core.model.event import summary

@@ -9,8 +9,8 @@ from msgspec.structs import replace
 from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt
 from PySide6.QtGui import QColor
 
-from helios_desktop.core.cluster.event_log import EventLog
-from helios_desktop.core.cluster.incident_story import incident_story
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.incidents.story import incident_story
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher

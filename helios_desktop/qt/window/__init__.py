@@ -1,0 +1,1 @@
+"""The main window: its layout, header, node tiles, subscription toggles and start page."""

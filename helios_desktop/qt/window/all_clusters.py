@@ -7,8 +7,7 @@ from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QWidget
 
-from helios_desktop.core.cluster.health import Health, Writes
-from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import (
@@ -18,6 +17,7 @@ from helios_desktop.core.model.formatting import (
     row_time_text,
     split_unit,
 )
+from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS

@@ -8,18 +8,18 @@ from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, Q
 from PySide6.QtWidgets import QHBoxLayout, QWidget
 
 from helios_desktop.core.cluster.headline import headline_since_ns
-from helios_desktop.core.cluster.health import ClusterHealth, Health
-from helios_desktop.core.cluster.incident_story import IncidentStory
+from helios_desktop.core.cluster.incidents.story import IncidentStory
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, assess
-from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
+from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of, opened_recording
-from helios_desktop.core.sources.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
+from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.alerts.bell import AlertBell
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for

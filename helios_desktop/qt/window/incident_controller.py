@@ -9,7 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.headline import headline_incident
-from helios_desktop.core.cluster.incident_story import IncidentStory, incident_story
+from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.incident import Incident

@@ -7,7 +7,6 @@ from PySide6.QtCore import QEvent, QObject, QPointF, QRectF, Qt
 from PySide6.QtGui import QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen
 from PySide6.QtWidgets import QMainWindow, QWidget
 
-from helios_desktop.core.cluster.health import Health, Writes
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     clock_style,
@@ -16,6 +15,7 @@ from helios_desktop.core.model.formatting import (
     split_unit,
     zone_label,
 )
+from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.qt.graphs.history import outage_bands

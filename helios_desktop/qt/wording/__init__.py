@@ -1,0 +1,1 @@
+"""Texts that several widgets show. No widgets here."""

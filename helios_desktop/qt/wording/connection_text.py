@@ -6,18 +6,18 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.cluster.connection_stats import is_reported_down, missing_status_cause
-from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down, missing_status_cause
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.formatting import age_text, size_text
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.sources.address import AddressError, short_name
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.address import AddressError, short_name
+from helios_desktop.core.sources.net.failures import explain
 
 
 def observer_title(observer: ObserverState) -> str:

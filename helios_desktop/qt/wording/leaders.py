@@ -1,6 +1,6 @@
 """How a period of leadership is described."""
 
-from helios_desktop.core.cluster.role_history import LeadershipInterval
+from helios_desktop.core.cluster.history.roles import LeadershipInterval
 from helios_desktop.core.model.formatting import UNKNOWN, count_text
 
 

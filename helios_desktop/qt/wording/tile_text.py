@@ -3,9 +3,8 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability
+from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
-from helios_desktop.core.cluster.subscriptions import off_since_ns
 from helios_desktop.core.model.formatting import (
     UNKNOWN,
     TimeStyle,
@@ -15,6 +14,7 @@ from helios_desktop.core.model.formatting import (
     size_text,
     time_text,
 )
+from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names

@@ -1,1 +1,1 @@
-
+"""Accounts, passwords and tokens."""

@@ -1,0 +1,1 @@
+"""The gateway that the app embeds for its demo cluster."""

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 
 if TYPE_CHECKING:
     from helios_gateway.demo.embedded_gateway import EmbeddedGateway

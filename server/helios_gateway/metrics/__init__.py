@@ -1,0 +1,1 @@
+"""The gateway's own metrics, and its verdicts, for Prometheus."""

@@ -1,0 +1,1 @@
+"""Watches and records real clusters, and passes their observations on to clients."""

@@ -3,12 +3,12 @@
 from collections.abc import Sequence
 from typing import Final
 
-from helios_desktop.core.cluster.alerts import is_reporting
-from helios_desktop.core.cluster.health import Writes
+from helios_desktop.core.alerts.conditions import is_reporting
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.config.setting_reader import Mistake
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 

@@ -15,7 +15,9 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.series import split_samples
+from helios_desktop.core.alerts.alerting import notifying
+from helios_desktop.core.alerts.notifier import Notifier
+from helios_desktop.core.cluster.history.series import split_samples
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, is_state_old, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.resolve import MissingLoginError, ResolveError, SourceOptions, resolve_cluster
@@ -42,10 +44,8 @@ from helios_desktop.core.model.messages import (
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import format_duration, format_timestamp
-from helios_desktop.core.monitor.alerting import notifying
 from helios_desktop.core.monitor.member_sessions import internal_error
 from helios_desktop.core.monitor.monitor import RECENT_NS, Monitor
-from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.monitor.relay import PROTOCOL, NamedCheckpoint
 from helios_desktop.core.recordings.saving import Creator, save

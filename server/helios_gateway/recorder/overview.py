@@ -9,10 +9,10 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster import advice
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.incidents import open_incident_events
-from helios_desktop.core.cluster.replication import HIGH_LAG
+from helios_desktop.core.cluster.health.replication import HIGH_LAG
+from helios_desktop.core.cluster.incidents import advice
+from helios_desktop.core.cluster.incidents.grouping import open_incident_events
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter

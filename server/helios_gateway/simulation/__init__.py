@@ -1,0 +1,1 @@
+"""Serves a simulated cluster in the messages of the guide."""

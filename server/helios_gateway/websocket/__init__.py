@@ -1,0 +1,1 @@
+"""The WebSocket route, and the fan-out of each message to all clients."""

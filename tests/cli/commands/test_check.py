@@ -15,10 +15,10 @@ from helios_desktop.cli.commands.check import CheckCommandOptions
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.cli.scripted import OutputStream
 
 ONE, TWO = "127.0.0.1:8443", "127.0.0.1:8444"

@@ -19,7 +19,7 @@ from helios_desktop.core.journal.manifest import MANIFEST, read_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Item, RecordingGap, Writer
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system import atomic_file
 from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase

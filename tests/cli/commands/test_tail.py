@@ -21,7 +21,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 from tests.cli.scripted import OBSERVER, START_NS, STATUS, OutputStream, monitor_of, phase
 
 WRONG_PASSWORD = explain(Cause.BAD_CREDENTIALS, "").sentence[:-1]

@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.core.sources.etcd.captures import START_NS, observations
 
 DOMAIN = ".eu-west-1.compute.internal"

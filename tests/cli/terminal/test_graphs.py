@@ -5,7 +5,7 @@ import re
 import numpy as np
 
 from helios_desktop.cli.terminal.graphs import TimeAxis, _scale, trace
-from helios_desktop.core.cluster.series import Series
+from helios_desktop.core.cluster.history.series import Series
 from tests.cli.terminal.played import PlayedMonitor, screen
 from tests.core.cluster.guide import GATEWAY, Guide
 from tests.guide_server import EXAMPLES

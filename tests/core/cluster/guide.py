@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from helios_desktop.core.cluster.series import Series, SeriesKey, Stat
+from helios_desktop.core.cluster.history.series import Series, SeriesKey, Stat
 from tests.core.cluster.scene import Scene
 from tests.guide_server import EXAMPLES
 

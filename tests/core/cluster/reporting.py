@@ -1,7 +1,7 @@
 """A cluster with a client that writes, whose gateways report regularly."""
 
-from helios_desktop.core.cluster.health import ClusterHealth
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, tick
 from tests.core.cluster.scene import NS, THREE, Scene, latency, peer
 

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import SeriesStore
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import (

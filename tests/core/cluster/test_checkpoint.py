@@ -12,7 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import (
+from helios_desktop.core.cluster.history.series import (
     SamplesError,
     Series,
     SeriesKey,

@@ -16,7 +16,6 @@ from helios_desktop.core.cluster.diff import (
     UnknownFacts,
     difference,
 )
-from helios_desktop.core.cluster.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.cluster.state import (
     BlindSpan,
     ClusterState,
@@ -25,6 +24,7 @@ from helios_desktop.core.cluster.state import (
     ObserverState,
 )
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.messages import Snapshot, Stats
 from helios_desktop.core.model.observation import Kind, Observation, Phase
 from helios_desktop.core.model.report import ListedMember, Role, Sourced

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import Health, Reachability, Writes
-from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, LeaderChange, NodeReach, TermChange, summary
+from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.messages import PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.report import Role
 from tests.core.cluster.scene import NS, START_S, Scene, captured, keep

@@ -6,7 +6,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.series import SeriesStore
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import ClockChange, tick
 from helios_desktop.core.monitor.clock import shifted

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from helios_desktop.core.cluster.role_history import MAX_REMOVED
-from helios_desktop.core.cluster.series import MAX_SERIES
+from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED
+from helios_desktop.core.cluster.history.series import MAX_SERIES
 from helios_desktop.core.model.messages import (
     MAX_LABELS,
     MAX_MEMBERS,

@@ -9,13 +9,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.checkpoint import restore, store
-from helios_desktop.core.cluster.event_log import EventLog
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import Reachability
-from helios_desktop.core.cluster.role_history import role_intervals
-from helios_desktop.core.cluster.series import SeriesStore
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.history.roles import role_intervals
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import MAX_CHARACTERS, Event, summary
+from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,

@@ -5,8 +5,8 @@ from typing import Any
 import pytest
 
 from helios_desktop.core.cluster.headline import headline_since_ns
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.series import Stat
+from helios_desktop.core.cluster.history.series import Stat
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
 from tests.core.cluster.guide import GATEWAY, Guide

@@ -3,8 +3,8 @@
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import assess
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import ConnectionChange, Phase, connection_observation
 from helios_desktop.core.model.report import Capabilities
 from tests.core.cluster.scene import NS, THREE, Scene, three_live, types

@@ -2,8 +2,8 @@
 
 import pytest
 
-from helios_desktop.core.cluster.health import Health, Reachability
 from helios_desktop.core.cluster.state import assess
+from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.sources.etcd.responses import STATUS

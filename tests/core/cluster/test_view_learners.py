@@ -1,6 +1,6 @@
 """Learners: members that receive the log, but do not vote."""
 
-from helios_desktop.core.cluster.health import Health, Reachability, Writes
+from helios_desktop.core.model.health import Health, Reachability, Writes
 from helios_desktop.core.model.incident import Votes
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role

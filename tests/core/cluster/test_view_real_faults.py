@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import Health, Writes
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,

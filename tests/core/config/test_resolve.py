@@ -13,9 +13,9 @@ from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError,
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.address import jump_hosts_text
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.source import Question
+from helios_desktop.core.sources.net.address import jump_hosts_text
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Question
 
 PROD = SavedCluster(
     id="prod",

@@ -9,8 +9,8 @@ from pathlib import Path
 from typing import Any
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, store
+from helios_desktop.core.cluster.history.series import Versions, new_samples, versions
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
-from helios_desktop.core.cluster.series import Versions, new_samples, versions
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.notes import Note, put

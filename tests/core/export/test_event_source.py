@@ -27,7 +27,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.core.export.story import NS, OBSERVER, START_NS, frame, story, write_journal
 
 TWO_RUNS_NS = START_NS + 100 * NS

@@ -5,7 +5,7 @@ from datetime import UTC
 import numpy as np
 import pytest
 
-from helios_desktop.core.cluster.series import Series, SeriesKey, SeriesStore
+from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_graphs import (
     COLUMNS,

@@ -6,12 +6,12 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health import Finding
-from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, lines, read_summary
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import Clock
+from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember

@@ -21,9 +21,9 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.saving import save
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.authenticator import Tokens
 from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.log_file import logging_to
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.core.journal.life import CREATOR

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.events import plain_event
 from helios_desktop.core.journal.reader import JournalReader

@@ -31,12 +31,13 @@ from helios_desktop.core.monitor.allowance import (
 )
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd import ETCD
 from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, STATUS
 from helios_desktop.core.sources.helios import HELIOS
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
 from tests.tools.benchmarks.store_server import guide_message
 from tests.tools.benchmarks.window import RATE_HZ

@@ -31,7 +31,7 @@ from helios_desktop.core.recordings.overview import OverviewReader
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 
 START_NS = 1_800_000_000 * NS
 HOURS_NS = 8 * 3_600 * NS

@@ -19,9 +19,9 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios import CHECK_PLAN, client
-from helios_desktop.core.sources.tls import Tls
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.tls import Tls
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.http.rest import AdminRoutes
 from tests.tools.go_gateway.answers import StubResponse, failure, success
@@ -324,7 +324,7 @@ async def test_unknown_host_is_reported() -> None:
 
 
 async def test_password_is_not_sent_unencrypted(monkeypatch: pytest.MonkeyPatch, gateway: RealGateway) -> None:
-    monkeypatch.setattr("helios_desktop.core.sources.address.Address.is_loopback", False)
+    monkeypatch.setattr("helios_desktop.core.sources.net.address.Address.is_loopback", False)
     results = await checked(gateway.url)
     assert outcomes(results) == ".s.Fsssssss."
     assert results[CheckStep.LOGIN].cause is Cause.PLAIN_TEXT

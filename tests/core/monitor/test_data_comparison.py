@@ -5,12 +5,12 @@ from collections.abc import Sequence
 from itertools import chain, repeat
 from typing import Any
 
-from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.data_comparison import compare_data
 from helios_desktop.core.sources.etcd.metrics import Scrape
 from helios_desktop.core.sources.etcd.responses import DATA_HASH, METRICS
-from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from tests.core.sources.etcd.polled import PolledCluster
 
 

@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.monitor.first_connection import FIRST_STATUS_TIMEOUT_S, FailureKind, FirstConnection
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system.terminal import printable
 
 A, B = "a:8080", "b:8080"

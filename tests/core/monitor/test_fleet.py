@@ -13,9 +13,9 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster, is_same_cluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.failures import CallError, Failure
 from helios_desktop.core.sources.helios.rest import LoginAnswer
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_gateway.demo.fault_client import DemoClient
 
 

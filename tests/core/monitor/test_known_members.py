@@ -10,7 +10,7 @@ import pytest
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
 from tests.core.sources.etcd.polled import PolledCluster

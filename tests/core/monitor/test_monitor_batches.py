@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.monitor.monitor import MAX_BATCH, Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 
 CONFIG = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
 PONG = json.dumps({"type": "pong", "timestamp": ""})

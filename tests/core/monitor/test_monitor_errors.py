@@ -18,8 +18,9 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.source import SessionOptions
 
 CONFIG = ClusterConfig("Test", (parse_address("http://127.0.0.1:8080"),), Credentials())
 Watching = Callable[[ClusterConfig], Awaitable[tuple[Monitor, "asyncio.Task[None]"]]]

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from helios_desktop.core.cluster.checkpoint import restore, store
+from helios_desktop.core.cluster.health.replication import find_links
 from helios_desktop.core.cluster.projection import blank_projection
-from helios_desktop.core.cluster.replication import find_links
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.journal.events import event_row
 from helios_desktop.core.model.event import summary

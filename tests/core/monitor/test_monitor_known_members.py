@@ -15,8 +15,8 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.known_members import KnownMembers
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
 from tests.core.sources.etcd.fake_member import FakeMember

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.cluster.series import SeriesKey, restore_series
+from helios_desktop.core.cluster.history.series import SeriesKey, restore_series
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.chunk import inflate
 from helios_desktop.core.journal.recorder import Recorder
@@ -17,7 +17,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.tools.benchmarks.day import of_etcd
 from tests.tools.truth.gateway import START_NS
 

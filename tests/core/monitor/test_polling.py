@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.cluster.connection_stats import missing_status_cause
+from helios_desktop.core.cluster.ingest.connection_stats import missing_status_cause
 from helios_desktop.core.model.messages import (
     Body,
     CustomMetrics,
@@ -14,9 +14,9 @@ from helios_desktop.core.model.messages import (
 )
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
-from helios_desktop.core.sources.failures import explain
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_desktop.core.sources.net.failures import explain
 from tests.core.cluster.scene import Scene, real_data
 
 GATEWAY = "gw:8443"

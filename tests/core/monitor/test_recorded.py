@@ -18,7 +18,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import KEPT_DEMOS, journal_of, remove_old_demos, watch
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.files import WriterLock
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway
 

@@ -9,9 +9,9 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.history.series import new_samples
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
-from helios_desktop.core.cluster.series import new_samples
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
 from helios_desktop.core.journal.reader import JournalReader
@@ -30,7 +30,7 @@ from helios_desktop.core.recordings.fetching import download_part, fetch_history
 from helios_desktop.core.recordings.live_recorder import checkpoint_of
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.state_at import position_at
-from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from tests.core.cluster.scene import captured
 from tests.core.export import reported
 from tests.core.journal.checks import check_whole

@@ -24,7 +24,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.saving import Creator, save
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.core.journal.checks import damage_page_of
 from tests.tools.benchmarks.store_server import guide_message
 

@@ -4,9 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.sources.address import Address, AddressError, short_name
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
 from helios_desktop.core.sources.helios.rest import socket_url
+from helios_desktop.core.sources.net.address import Address, AddressError, short_name
 
 
 @pytest.mark.parametrize(

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from helios_desktop.core.config.cluster_config import with_tls
-from helios_desktop.core.sources.address import Address, AddressError
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
-from helios_desktop.core.sources.tls import Tls
+from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.net.tls import Tls
 
 
 @pytest.mark.parametrize(

@@ -13,8 +13,8 @@ from hypothesis import strategies as st
 
 from helios_desktop.core.cluster import checkpoint
 from helios_desktop.core.cluster.checkpoint import restore, store
+from helios_desktop.core.cluster.history.series import new_samples, restore_series
 from helios_desktop.core.cluster.projection import blank_projection
-from helios_desktop.core.cluster.series import new_samples, restore_series
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import summary
 from helios_desktop.core.model.messages import LAST_TIME_S
@@ -22,18 +22,19 @@ from helios_desktop.core.model.observation import Cause, Kind, Observation, tick
 from helios_desktop.core.model.report import Certificate
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.clock import shifted
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd import metrics as metrics_of
 from helios_desktop.core.sources.etcd import session as etcd_session
-from helios_desktop.core.sources.etcd.calls import Call
-from helios_desktop.core.sources.etcd.client import EtcdClient
-from helios_desktop.core.sources.etcd.direct import DirectRoute
 from helios_desktop.core.sources.etcd.responses import CERTIFICATE, DATA_HASH, MEMBER_LIST, METRICS, STATUS
+from helios_desktop.core.sources.etcd.routes.direct import DirectRoute
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
 from helios_desktop.core.sources.etcd.scraper import MetricsResponse, Scraper
-from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.source import SessionOptions
 from helios_gateway.recorder.overview import Overview
 from tests.core.cluster.test_checkpoint import CAPTURES, seen, without_completed
 from tests.core.sources.etcd.captures import START_NS

@@ -12,10 +12,10 @@ from typing import Final
 
 import pytest
 
+from helios_desktop.core.alerts.channels import DeliveryError, _run
 from helios_desktop.core.config.resolve import ResolveError, _secret_in
 from helios_desktop.core.config.toml_file import FileError, read_config_text, write_atomically
 from helios_desktop.core.journal.database import open_journal
-from helios_desktop.core.monitor.notifications import DeliveryError, _run
 from helios_desktop.core.system import root
 from helios_desktop.core.system.atomic_file import AtomicFile
 from helios_desktop.core.system.files import WriterLock

@@ -8,7 +8,7 @@ from pathlib import Path
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 
 PASSWORD = "correct horse battery"
 

@@ -9,14 +9,14 @@ from unittest.mock import patch
 
 import pytest
 
-from helios_desktop.core.cluster.health import Health, Reachability
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.members import MemberFinder
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from tests.e2e.etcd.cluster import ETCD, Cluster, free_port, until
 

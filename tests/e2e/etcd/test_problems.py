@@ -14,17 +14,17 @@ import trustme
 
 from helios_desktop.cli.commands.check import CheckCommandOptions, check_all
 from helios_desktop.cli.exit_codes import ExitCode
-from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.etcd.session import EtcdSession
-from helios_desktop.core.sources.tls import Tls
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.tls import Tls
 from tests.e2e.etcd.cluster import Certificates, Cluster, until
 
 pytestmark = pytest.mark.real_server

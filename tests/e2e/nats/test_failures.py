@@ -19,7 +19,9 @@ from nats.js.api import DiscardPolicy, StreamConfig
 from nats.js.client import JetStreamContext
 from nats.js.errors import NotFoundError
 
-from helios_desktop.core.cluster.alerts import DELAYS_S
+from helios_desktop.core.alerts.channels import DeliveryError, Notification
+from helios_desktop.core.alerts.conditions import DELAYS_S
+from helios_desktop.core.alerts.notification_log import SentAlert
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -29,11 +31,9 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.notification_log import SentAlert
-from helios_desktop.core.monitor.notifications import DeliveryError, Notification
 from helios_desktop.core.monitor.recorded import journal_of
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
@@ -129,10 +129,10 @@ async def pair(server: NatsServer, tmp_path: Path, monkeypatch: pytest.MonkeyPat
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
     monkeypatch.setattr(shared_stream, "CHECKPOINT_S", 1.0)
     monkeypatch.setattr(shared_stream, "_REJOIN_S", 0.1)
-    monkeypatch.setattr("helios_desktop.core.cluster.alerts.DELAYS_S", {**DELAYS_S, "incident": 0.0})
+    monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {**DELAYS_S, "incident": 0.0})
     (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
     made = Pair(SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock()))
-    monkeypatch.setattr("helios_desktop.core.monitor.notifier.deliver", made.deliver)
+    monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", made.deliver)
     gateway = Gateway({"": made.nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
     async with gateway.serving():
         addresses = tuple(parse_address(port.url) for port in gateway.ports.values())

@@ -5,7 +5,7 @@ import time
 from itertools import count
 from pathlib import Path
 
-from helios_desktop.core.cluster.incident_story import incident_story
+from helios_desktop.core.cluster.incidents.story import incident_story
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.incident import Incident

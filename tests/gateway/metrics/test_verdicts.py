@@ -10,8 +10,8 @@ from typing import Any, Final
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_gateway.metrics.counters import Gauges, Metrics

@@ -10,18 +10,18 @@ from typing import Any
 import aiohttp
 import pytest
 
-from helios_desktop.core.cluster.health import ClusterHealth
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.recorded import describe_run, journal_of, watch
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
@@ -35,7 +35,7 @@ from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.faults import Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.core.monitor.test_notifications import Chat
+from tests.core.alerts.test_channels import Chat
 from tests.gateway.served import until
 from tests.gateway.test_service import Manager
 

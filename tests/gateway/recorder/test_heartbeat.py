@@ -7,10 +7,10 @@ from contextlib import suppress
 import pytest
 from aiohttp import web
 
+from helios_desktop.core.alerts.channels import send_test
 from helios_desktop.core.config.settings import AlertSettings
-from helios_desktop.core.monitor.notifications import send_test
 from helios_gateway.recorder.heartbeat import send_heartbeats
-from tests.core.monitor.test_notifications import KEY, Chat
+from tests.core.alerts.test_channels import KEY, Chat
 
 
 @pytest.fixture

@@ -17,9 +17,9 @@ import pytest
 
 from helios_desktop.cli.commands.fetch import FetchOptions, fetch
 from helios_desktop.cli.overview import show_overview
+from helios_desktop.core.alerts.channels import Notification
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.series import new_samples
+from helios_desktop.core.cluster.history.series import new_samples
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.resolve import SourceOptions
@@ -29,23 +29,23 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.notifications import Notification
 from helios_desktop.core.monitor.recorded import journal_of, watch
 from helios_desktop.core.monitor.relay import PROTOCOL
 from helios_desktop.core.recordings import live_recorder
 from helios_desktop.core.recordings.state_at import position_at
-from helios_desktop.core.sources.address import short_name
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, RECORDING_PATH
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.net.address import short_name
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.version import program_version
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
@@ -582,10 +582,10 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
 
     sent = asyncio.Queue[Notification]()
     monkeypatch.setattr(observed_cluster, "watch", fail)
-    monkeypatch.setattr("helios_desktop.core.monitor.notifier.deliver", lambda *arguments: sent.put(arguments[-1]))
+    monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", lambda *arguments: sent.put(arguments[-1]))
     (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
     monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
-    monkeypatch.setattr("helios_desktop.core.cluster.alerts.DELAYS_S", {"observer_lost": 0.0})
+    monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {"observer_lost": 0.0})
     # With NATS, a gateway that does not observe usually leaves the alerts to the one that does.
     for nats in (None, NatsAccess(("nats://localhost",))):
         monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / f"with-nats-{nats is not None}"))

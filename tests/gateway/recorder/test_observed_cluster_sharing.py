@@ -6,7 +6,7 @@ from pathlib import Path
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.backend import LEADER, NodeEvent, Notice, StateInvalidated
 from helios_gateway.recorder.documented_messages import LeaderStateChange
 from helios_gateway.recorder.observed_cluster import ObservedCluster

@@ -9,9 +9,10 @@ from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.model.alert import Alert, AlertKind
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.bell import AlertBell, AlertsModel

@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.program import Program
 from helios_gateway.demo.demo_cluster import DemoOptions
 from helios_gateway.demo.embedded_gateway import EmbeddedGateway, embedded_gateway

@@ -11,7 +11,7 @@ from helios_desktop.core.model.observation import ConnectionChange, Phase, conne
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 
 REAL, GUIDE = "/api/v1/auth/login", "/api/auth/login"
 BY_HAND = """\

@@ -11,8 +11,8 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.source import Question
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.clusters.saved_clusters import recent_recordings
@@ -20,7 +20,7 @@ from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.timeline.header import Tab
 from helios_gateway.demo.demo_cluster import DemoOptions
-from tests.core.sources.etcd.logs.real_logs import REAL
+from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)

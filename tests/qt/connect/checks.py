@@ -3,9 +3,9 @@
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.connection_check import check_plan
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, failed
-from helios_desktop.core.sources.failures import MEMBER, SERVER, Failure
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import MEMBER, SERVER, Failure
 
 
 def add_results(

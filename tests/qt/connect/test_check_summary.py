@@ -12,8 +12,8 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.check_results import CheckStep, Outcome
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.tls import Tls
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.qt.connect.check_summary import CheckSummary, summarise
 from tests.qt.connect.checks import add_results
 

@@ -5,8 +5,8 @@ from typing import get_args
 import pytest
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.cluster.rules import GRAPHS
-from helios_desktop.core.cluster.series import Series, SeriesKey, SeriesKind
+from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesKind
+from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.qt.graphs.definitions import measured_graphs, metric_graphs, standard_graphs
 from tests.qt.scene import Story
 

@@ -6,10 +6,10 @@ import pytest
 from PySide6.QtGui import QImage, QPainter
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.cluster.health import Reachability
-from helios_desktop.core.cluster.series import SeriesStore
+from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, RoleSpan, assess
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names

@@ -7,7 +7,7 @@ import numpy as np
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.cluster.series import Series, SeriesKey, SeriesStore
+from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     latency_text,

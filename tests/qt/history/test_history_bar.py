@@ -12,7 +12,7 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.role_history import LeadershipInterval
+from helios_desktop.core.cluster.history.roles import LeadershipInterval
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage

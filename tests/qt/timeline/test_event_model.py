@@ -9,7 +9,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.model.event import Event, Fact

@@ -14,7 +14,7 @@ from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import (
@@ -33,7 +33,7 @@ from helios_desktop.core.model.incident import Incident, Outage, Votes
 from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.changes import MAX_KEPT
 from helios_desktop.qt.timeline.header import Tab

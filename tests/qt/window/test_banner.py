@@ -12,7 +12,7 @@ from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.failures import explain
+from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text

@@ -10,17 +10,17 @@ from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import ListedMember
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.tls import Tls
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header, headline_of

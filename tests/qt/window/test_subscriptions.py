@@ -5,10 +5,10 @@ from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
-from helios_desktop.core.cluster.health import Health
-from helios_desktop.core.cluster.series import SeriesKey
+from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
+from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import theme_of

@@ -2,8 +2,8 @@
 
 import pytest
 
-from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in

@@ -13,7 +13,7 @@ from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import describe_run
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.tools.benchmarks.day import of_etcd
 from tests.tools.benchmarks.process import own_mib
 from tests.tools.truth.gateway import START_NS

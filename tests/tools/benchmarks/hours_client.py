@@ -10,8 +10,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.cluster import series
-from helios_desktop.core.cluster.event_log import EventLog
+from helios_desktop.core.cluster.history import series
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions

@@ -18,8 +18,8 @@ from PySide6.QtGui import QMouseEvent
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.demo_cluster import DemoOptions

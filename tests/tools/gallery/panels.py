@@ -9,8 +9,9 @@ from typing import Final, NamedTuple
 
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.model.alert import Alert, AlertKind
+from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause
@@ -19,7 +20,7 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.given_files import as_recording
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.sources.check_results import CheckStep
-from helios_desktop.core.sources.source import Question
+from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.bell import AlertList
@@ -54,7 +55,7 @@ from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
 from helios_desktop.qt.window.wall import WallDisplay
-from tests.core.sources.etcd.logs.real_logs import REAL
+from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.qt.connect.checks import add_results
 from tests.qt.scene import NS
 from tests.tools.gallery.stage import PROFILES, Stage, until

@@ -266,7 +266,7 @@ async def monitor_rejected_by_followers(lab: Lab) -> None:
     await lab.hold_and_heal(leader)
 
 
-@fault(Expected(("lost_packets",), ("broken_link", "slow_network"), ("flapping", "partitioned"), within_s=20))
+@fault(Expected(("blocked_messages",), ("broken_link", "slow_network"), ("flapping", "partitioned"), within_s=20))
 async def packet_loss(lab: Lab) -> None:
     await lab.build()
     leader, *_ = await lab.watch()
@@ -275,7 +275,7 @@ async def packet_loss(lab: Lab) -> None:
     await lab.hold_and_heal(leader)
 
 
-@fault(Expected(("lost_packets",), ("broken_link",), ("flapping", "partitioned"), level="critical", within_s=20))
+@fault(Expected(("blocked_messages",), ("broken_link",), ("flapping", "partitioned"), level="critical", within_s=20))
 async def mtu_black_hole(lab: Lab) -> None:
     await lab.build()
     leader, *_ = await lab.watch()

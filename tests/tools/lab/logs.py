@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.cluster.rules import RULES
+from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.recordings.importing import import_logs
 from tests.tools.lab.declaration import EFFECTS, Expected
 from tests.tools.lab.judge import WINDOW_S, Row, SaidIncident, SaidOutage, recent_leaders, wrong_claims, wrong_outage

@@ -20,8 +20,8 @@ from typing import Final
 from cryptography.hazmat.primitives.asymmetric.ec import EllipticCurvePrivateKey
 from cryptography.hazmat.primitives.serialization import load_pem_private_key
 
-from helios_desktop.core.cluster.advice import steps
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.incident import Incident
 from tests.tools.lab.cluster import Lab, Member, issue

@@ -9,9 +9,9 @@ from typing import Final
 import msgspec
 
 from helios_desktop.core.cluster.fold import fold
-from helios_desktop.core.cluster.health import Health
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS

@@ -7,9 +7,9 @@ from collections.abc import Callable, Collection, Hashable
 from dataclasses import dataclass, field
 from typing import Final
 
-from helios_desktop.core.cluster.health import ClusterHealth
-from helios_desktop.core.cluster.role_history import leadership_intervals
+from helios_desktop.core.cluster.history.roles import leadership_intervals
 from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.messages import PeerChange, StateChange
 from helios_desktop.core.model.timestamps import NS

@@ -5,16 +5,14 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from helios_desktop.core.cluster.alerts import Alerts, check_alerts, find_conditions
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.alert import Alert
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_observation, tick
 from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.monitor.polling import messages_to_poll
-from helios_desktop.core.sources.credentials import OPAQUE_TOKEN_LIFE_S
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.client import READ_TIMEOUT_S, REQUEST_TIMEOUT_S
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.connection_io import (
@@ -41,6 +39,8 @@ from helios_desktop.core.sources.helios.connection_io import (
 )
 from helios_desktop.core.sources.helios.rest import LoginAnswer, calls_for
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
+from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.net.failures import Failure
 from helios_gateway.simulation.engine.network import EventQueue
 from tests.tools.truth.gateway import Gateway, Handler, Socket, wall_ns
 from tests.tools.truth.incidents import FoundIncidents

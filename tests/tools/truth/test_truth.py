@@ -4,8 +4,8 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.core.cluster.health import ClusterHealth, Health, Writes
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.health import ClusterHealth, Health, Writes
 from helios_desktop.core.model.incident import Incident
 from tests.tools.truth.incidents import judge_incidents
 from tests.tools.truth.run import ALL_GATEWAYS, RUN_S, VARIANTS, Result, Run, Scenario, random_scenario

@@ -6,13 +6,14 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
 from helios_desktop.core.sources.etcd.access import local_access
-from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT
-from helios_desktop.core.sources.etcd.logs import conclusions
 from helios_desktop.core.sources.etcd.reader import READER
-from helios_desktop.core.sources.source import Endpoint, FileContents, OnProgress, SessionOptions, Source, SourceSession
+from helios_desktop.core.sources.etcd_distributions import DEFAULT_PORT
+from helios_desktop.core.sources.etcd_logs import reader
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.source import FileContents, OnProgress, SessionOptions, Source, SourceSession
 
 
 def _open_session(endpoint: Endpoint, options: SessionOptions) -> SourceSession:
@@ -29,7 +30,7 @@ def _check_steps(endpoint: Endpoint, _options: CheckOptions) -> AbstractAsyncCon
 
 
 def _read_files(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
-    from helios_desktop.core.sources.etcd.logs.contents import read_contents  # noqa: PLC0415 - few starts need it
+    from helios_desktop.core.sources.etcd_logs.contents import read_contents  # noqa: PLC0415 - few starts need it
 
     return read_contents(paths, on_progress)
 
@@ -61,4 +62,4 @@ ETCD: Final = Source(
     finds_members=True,
     read_past=_read_past,
 )
-ETCD_LOGS: Final = replace(ETCD, name=conclusions.NAME, reader=conclusions.READER, read_files=_read_files)
+ETCD_LOGS: Final = replace(ETCD, name=reader.NAME, reader=reader.READER, read_files=_read_files)

@@ -13,12 +13,13 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address, etcd_endpoints
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
-from helios_desktop.core.sources.failures import CallError
-from helios_desktop.core.sources.source import Endpoint, LocalAccess
-from helios_desktop.core.sources.tls import Tls
+from helios_desktop.core.sources.etcd_distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
+from helios_desktop.core.sources.net.address import Address, etcd_endpoints
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.core.sources.source import LocalAccess
 
 _LOOPBACK: Final = "127.0.0.1"
 _SOCKET_TABLES: Final = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
@@ -113,7 +114,7 @@ def _changed_s(distribution: Distribution) -> float:
 async def _handshake(port: int, tls: Tls) -> Cause:
     """Return why a TLS handshake with this port of this machine fails; `Cause.NONE` if the certificate is trusted."""
     # aiohttp takes 0.2 s to import, so it is not imported at the start.
-    from helios_desktop.core.sources.etcd.routes import open_route  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.etcd.routes.choice import open_route  # noqa: PLC0415 - see above
 
     route = open_route(Endpoint(replace(_local_address(port), scheme="https"), Credentials(), tls))
     try:

@@ -5,8 +5,8 @@ from collections.abc import Callable
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.route import Route
-from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.etcd.routes.route import Route
+from helios_desktop.core.sources.net.failures import CallError
 
 CERTIFICATE_PERIOD_NS: Final = 3_600 * NS
 RETRY_CERTIFICATE_NS: Final = 60 * NS

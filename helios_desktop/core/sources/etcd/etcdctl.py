@@ -8,8 +8,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.model.report import Capabilities
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.etcd.distributions import programs_of
+from helios_desktop.core.sources.etcd_distributions import programs_of
+from helios_desktop.core.sources.net.address import Address
 
 _OPTIONS: Final = ("endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "user")
 _VALUE: Final = re.compile(r"[\w .:/@=+\[\]-]{1,500}")

@@ -16,11 +16,11 @@ import msgspec
 
 from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.etcd.calls import Call
-from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
 from helios_desktop.core.sources.etcd.responses import StatusResponse, hexadecimal, sender_of
-from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import CallError, Failure
 
 _SAMPLES: Final = 5
 _MAX_CALLS: Final = 60

@@ -11,9 +11,9 @@ from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.observation import Cause, Observation
 from helios_desktop.core.model.report import MemberReport, ProvedCondition, safe_name
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
-from helios_desktop.core.sources.etcd.logs.redaction import scrubbed
-from helios_desktop.core.sources.etcd.logs.starts import STARTING, find_failure, last_failure
+from helios_desktop.core.sources.etcd_logs.findings.starts import STARTING, find_failure, last_failure
+from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
+from helios_desktop.core.sources.etcd_logs.parse.redaction import scrubbed
 
 LOG_END: Final = "end of the log"
 """The source of the observation."""

@@ -11,8 +11,8 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.log_end import WITH_LOG, log_end_of
 from helios_desktop.core.sources.etcd.node_log import LogRequest
-from helios_desktop.core.sources.etcd.route import Route
-from helios_desktop.core.sources.failures import CallError
+from helios_desktop.core.sources.etcd.routes.route import Route
+from helios_desktop.core.sources.net.failures import CallError
 
 FIRST_PAUSE_NS: Final = 2 * NS
 MAX_PAUSE_NS: Final = 600 * NS

@@ -14,16 +14,16 @@ from typing import Final
 
 from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.calls import Call
-from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.front import sample_members, through_front
 from helios_desktop.core.sources.etcd.responses import Member, MemberList, StatusResponse, sender_of
-from helios_desktop.core.sources.etcd.route import Route
-from helios_desktop.core.sources.etcd.routes import open_route
-from helios_desktop.core.sources.failures import CallError
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.etcd.routes.choice import open_route
+from helios_desktop.core.sources.etcd.routes.route import Route
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError
 
 TRY_TIMEOUT_S: Final = 1.5
 RETRY_S: Final = 30.0

@@ -1,6 +1,6 @@
 """Reads etcd's log on its own machine: from the journal, and from the files of its pod.
 
-One fixed script does that, over SSH or here. Its arguments are numbers and the names in `distributions.py`.
+One fixed script does that, over SSH or here. Its arguments are numbers and the names in `etcd_distributions.py`.
 """
 
 import asyncio
@@ -16,11 +16,11 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.distributions import LOG_FILES, LOG_UNITS
-from helios_desktop.core.sources.etcd.logs.line import LogFile
-from helios_desktop.core.sources.etcd.logs.parsing import parse_log
-from helios_desktop.core.sources.etcd.logs.redaction import safe_text
-from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.etcd_distributions import LOG_FILES, LOG_UNITS
+from helios_desktop.core.sources.etcd_logs.parse.line import LogFile
+from helios_desktop.core.sources.etcd_logs.parse.parser import parse_log
+from helios_desktop.core.sources.etcd_logs.parse.redaction import safe_text
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.ssh.process import Process
 from helios_desktop.core.system.threads import in_thread, is_cancelled
 

@@ -14,18 +14,19 @@ from msgspec.structs import replace
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.sentences import members_text, names_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd.calls import Call
-from helios_desktop.core.sources.etcd.client import EtcdClient
-from helios_desktop.core.sources.etcd.direct import has_log_here
-from helios_desktop.core.sources.etcd.logs.contents import contents_since
-from helios_desktop.core.sources.etcd.logs.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog
 from helios_desktop.core.sources.etcd.responses import MemberList, hexadecimal, parse, sender_of
-from helios_desktop.core.sources.etcd.route import Route
-from helios_desktop.core.sources.etcd.routes import open_route
-from helios_desktop.core.sources.failures import MEMBER, CallError, explain
-from helios_desktop.core.sources.retry import needs_user
-from helios_desktop.core.sources.source import NO_PAST, Endpoint, FileContents, FilesError, OnProgress
+from helios_desktop.core.sources.etcd.routes.choice import open_route
+from helios_desktop.core.sources.etcd.routes.direct import has_log_here
+from helios_desktop.core.sources.etcd.routes.route import Route
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
+from helios_desktop.core.sources.etcd_logs.contents import contents_since
+from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import MEMBER, CallError, explain
+from helios_desktop.core.sources.net.retry import needs_user
+from helios_desktop.core.sources.source import NO_PAST, FileContents, FilesError, OnProgress
 from helios_desktop.core.system.threads import in_thread
 
 _MAX_BYTES: Final = 1 << 29

@@ -10,11 +10,11 @@ from aiohttp import hdrs
 from aiohttp.client_proto import ResponseHandler
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.metrics import MAX_LINES, Metrics, read_metrics
-from helios_desktop.core.sources.etcd.route import Route
-from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.http import parse_date, read_whole_body
+from helios_desktop.core.sources.etcd.routes.route import Route
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.http import parse_date, read_whole_body
 
 METRICS_TIMEOUT_S: Final = 3.0
 KEPT_STREAM_TIMEOUT_S: Final = 600.0

@@ -27,10 +27,7 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.certificate_watch import CertificateWatch
-from helios_desktop.core.sources.etcd.client import STATUS_TIMEOUT_S, EtcdClient
-from helios_desktop.core.sources.etcd.data_hash import hash_data
 from helios_desktop.core.sources.etcd.etcdctl import with_user
 from helios_desktop.core.sources.etcd.front import list_of_seen, member_behind, read_from
 from helios_desktop.core.sources.etcd.log_end import LOG_END
@@ -51,11 +48,15 @@ from helios_desktop.core.sources.etcd.responses import (
     parse,
     sender_of,
 )
-from helios_desktop.core.sources.etcd.routes import open_route
+from helios_desktop.core.sources.etcd.routes.choice import open_route
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.client import STATUS_TIMEOUT_S, EtcdClient
+from helios_desktop.core.sources.etcd.rpc.data_hash import hash_data
 from helios_desktop.core.sources.etcd.scraper import Scraper
-from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.retry import needs_user
-from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.retry import needs_user
+from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import run_until_first_end
 
 METRICS_OFFSET_NS: Final = NS // 20

@@ -18,9 +18,9 @@ from helios_desktop.core.sources.check_results import (
 )
 from helios_desktop.core.sources.etcd.log_end import log_end_of, reason_in
 from helios_desktop.core.sources.etcd.log_watch import LAST_WEEK
-from helios_desktop.core.sources.etcd.ssh_route import SshRoute
-from helios_desktop.core.sources.failures import MEMBER, CallError, Failure, explain
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.etcd.routes.ssh_route import SshRoute
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import MEMBER, CallError, Failure, explain
 
 
 @asynccontextmanager

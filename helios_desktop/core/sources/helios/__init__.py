@@ -9,7 +9,8 @@ from typing import Final
 from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
 from helios_desktop.core.sources.helios.reader import READER
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, SOCKET_PATH, RestCall
-from helios_desktop.core.sources.source import Download, Endpoint, SessionOptions, Source, SourceSession
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.source import Download, SessionOptions, Source, SourceSession
 
 CHECK_PLAN: Final = (
     CheckStep.ADDRESS,

@@ -9,10 +9,10 @@ from typing import Final
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection_io import CancelLogin, LogIn, Refresh
 from helios_desktop.core.sources.helios.rest import LoginAnswer, login_paths, token_expiry_s
-from helios_desktop.core.sources.retry import is_rejection
+from helios_desktop.core.sources.net.failures import Failure
+from helios_desktop.core.sources.net.retry import is_rejection
 
 RENEW_BEFORE_EXPIRY_S: Final = 60.0
 RENEW_BEFORE_EXPIRY_SHARE: Final = 0.2

@@ -16,7 +16,6 @@ from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
 from helios_desktop.core.sources.helios.rest import (
     RAFT_NOT_ENABLED,
     RECORDING_PATH,
@@ -28,8 +27,10 @@ from helios_desktop.core.sources.helios.rest import (
     login_paths,
     socket_url,
 )
-from helios_desktop.core.sources.http import HttpClient, parse_retry_after, read_body, read_whole_body
-from helios_desktop.core.sources.source import Download, Endpoint
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
+from helios_desktop.core.sources.net.http import HttpClient, parse_retry_after, read_body, read_whole_body
+from helios_desktop.core.sources.source import Download
 
 REQUEST_TIMEOUT_S: Final = 15.0
 """For a whole request, including the connection; for a WebSocket, until it is open."""

@@ -10,13 +10,6 @@ from typing import Final
 from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.failures import (
-    TOKEN_REJECTED,
-    TOO_MANY_REQUESTS,
-    Failure,
-    diagnose_socket_failure,
-    may_be_proxy,
-)
 from helios_desktop.core.sources.helios.authenticator import Authenticator, Tokens
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -42,7 +35,14 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, LoginAnswer, RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import PING_INTERVAL_S, PollScheduler, ScheduledCall, SocketLiveness
-from helios_desktop.core.sources.retry import Backoff, is_rejection, needs_user
+from helios_desktop.core.sources.net.failures import (
+    TOKEN_REJECTED,
+    TOO_MANY_REQUESTS,
+    Failure,
+    diagnose_socket_failure,
+    may_be_proxy,
+)
+from helios_desktop.core.sources.net.retry import Backoff, is_rejection, needs_user
 
 STABLE_S: Final = 30.0
 """After working for this long, the next failure counts as the first."""

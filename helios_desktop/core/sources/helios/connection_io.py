@@ -10,8 +10,8 @@ from msgspec import Struct
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import ConnectionChange
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.rest import LoginAnswer, RestCall
+from helios_desktop.core.sources.net.failures import Failure
 
 _BOOT: Final = re.compile(r"[0-9A-Za-z_-]{1,64}", re.ASCII)
 """It is sent back in a query, which must stay short and plain whatever a server sends."""

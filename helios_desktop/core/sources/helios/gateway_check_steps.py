@@ -26,7 +26,6 @@ from helios_desktop.core.sources.check_results import (
     ok,
     skipped,
 )
-from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS, CallError, Failure, explain
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, GatewayClient, RestResponse, failure_of_status
 from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.rest import (
@@ -40,7 +39,8 @@ from helios_desktop.core.sources.helios.rest import (
 from helios_desktop.core.sources.helios.session import close_text
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, Failure, explain
 from helios_desktop.core.system.tasks import shielded
 
 PING_INTERVAL_S: Final = 2.0

@@ -23,7 +23,7 @@ from helios_desktop.core.model.messages import (
     Uptime,
     UptimeHistory,
 )
-from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.net.address import Address
 
 LOGIN_PATHS: Final = ("/api/v1/auth/login", "/api/auth/login")
 """The Go gateway's path comes first. It returns 404 for the documented one."""

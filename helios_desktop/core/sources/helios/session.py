@@ -23,7 +23,6 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.connection import Connection
@@ -55,7 +54,9 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.rest import RestCall, calls_for, token_expiry_s
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
-from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import shielded
 
 _log = logging.getLogger(__name__)

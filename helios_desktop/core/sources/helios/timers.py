@@ -5,9 +5,9 @@ from typing import Final
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.failures import TOO_MANY_REQUESTS
 from helios_desktop.core.sources.helios.connection_io import CancelRead, StartRead
 from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS
 
 RECEIVE_TIMEOUT_S: Final = 12.0
 """Without any data for this long, although pings were sent, the connection is dead."""

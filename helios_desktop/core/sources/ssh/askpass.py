@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.net.failures import CallError, Failure
 
 # Opening a named pipe in both directions never blocks, even if this program has been killed. Without an answer, `ssh`
 # must end: it would try an empty password.

@@ -7,7 +7,7 @@ import re
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import Failure, detail_of
+from helios_desktop.core.sources.net.failures import Failure, detail_of
 
 SSH_EXIT_CODE: Final = 255
 """Any other code is that of the remote command."""

@@ -12,10 +12,10 @@ from typing import ClassVar, Final
 from weakref import WeakValueDictionary
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.address import Address, is_ssh_host, jump_hosts_text
-from helios_desktop.core.sources.failures import CallError, Failure
-from helios_desktop.core.sources.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, needs_user
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.net.address import Address, is_ssh_host, jump_hosts_text
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S, MAX_BACKOFF_S, MAX_LOGIN_RETRY_S, needs_user
 from helios_desktop.core.sources.ssh.askpass import SshQuestion
 from helios_desktop.core.sources.ssh.errors import login_failure, needs_password, sudo_failure
 from helios_desktop.core.sources.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Master, NotStartedError, SshChannel

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import CallError, Failure
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.ssh.askpass import Askpass, SshQuestion, secret_line
 from helios_desktop.core.sources.ssh.errors import SSH_EXIT_CODE, last_line, login_failure
 from helios_desktop.core.sources.ssh.process import Process

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Final, cast
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 
 _MAX_ERROR_BYTES: Final = 16_384
 _GRACE_S: Final = 1.0

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.failures import CallError, Failure, detail_of
-from helios_desktop.core.sources.source import Ask, Question
+from helios_desktop.core.sources.net.endpoint import Ask, Question
+from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 
 _PASSPHRASE: Final = re.compile(r"Enter passphrase for .*")
 _PASSWORD: Final = re.compile(r"(\S+)@(\S+)'s password:|\((\S+)@(\S+)\) Password:")

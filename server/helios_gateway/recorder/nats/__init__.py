@@ -1,0 +1,1 @@
+"""Lets several recorders work together through NATS JetStream."""

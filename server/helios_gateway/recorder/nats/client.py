@@ -10,8 +10,8 @@ from nats.aio.msg import Msg
 from nats.errors import Error as NatsError
 from nats.js.errors import APIError
 
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.redaction import Redactor
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.redaction import Redactor
 from helios_gateway.recorder.nats.access import NatsAccess
 
 if TYPE_CHECKING:

@@ -6,9 +6,9 @@ from typing import Final
 
 import msgspec
 
+from helios_desktop.core.alerts.notification_log import REPEAT_NS, NotificationLog, SentAlert, merged
+from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.notification_log import REPEAT_NS, NotificationLog, SentAlert, merged
-from helios_desktop.core.monitor.notifier import Notifier
 from helios_gateway.recorder.nats.storage import Key, SharingError, pack, unpack
 
 _MAX_AHEAD_NS: Final = 366 * 86_400 * NS

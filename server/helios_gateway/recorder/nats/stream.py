@@ -22,13 +22,13 @@ from typing import Final
 
 from nats.errors import Error as NatsError
 
+from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.monitor.notifier import Notifier
 from helios_desktop.core.system.tasks import error_name, run_until_first_end
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.client import FAILURES, REQUEST_S, RETRY_S, NatsConnection, error_text

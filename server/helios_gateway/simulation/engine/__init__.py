@@ -1,0 +1,1 @@
+"""A deterministic simulation of Raft, with its network and faults. Pure."""

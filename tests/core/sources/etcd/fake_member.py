@@ -19,14 +19,15 @@ from grpclib.exceptions import GRPCError
 from grpclib.server import Server, Stream
 
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
-from helios_desktop.core.sources.address import Address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.calls import Call
-from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.responses import METRICS, STATUS
-from helios_desktop.core.sources.etcd.routes import open_route
+from helios_desktop.core.sources.etcd.routes.choice import open_route
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
 from helios_desktop.core.sources.etcd.session import EtcdSession
-from helios_desktop.core.sources.source import Endpoint, SessionOptions
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
 
 TOKEN: Final = "AbCdEfGhIjKlMnOp.12"

@@ -13,7 +13,7 @@ from typing import Any, Final
 import hpack
 
 from helios_desktop.core.model.messages import MAX_MEMBERS
-from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.etcd.scraper import MAX_METRICS_BYTES
 
 METRICS: Final = "/metrics"

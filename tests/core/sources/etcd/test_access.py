@@ -9,7 +9,7 @@ import pytest
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.etcd import access
 from helios_desktop.core.sources.etcd.access import local_access
-from helios_desktop.core.sources.etcd.distributions import DISTRIBUTIONS, Distribution
+from helios_desktop.core.sources.etcd_distributions import DISTRIBUTIONS, Distribution
 from helios_desktop.core.sources.source import LocalAccess
 
 KOPS = "srv/kubernetes/kube-apiserver"

@@ -4,8 +4,8 @@ import pytest
 
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.model.report import Capabilities
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.etcd.etcdctl import advice_programs, etcdctl_options, with_user
+from helios_desktop.core.sources.net.address import Address
 
 
 @pytest.mark.parametrize(

@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 from grpclib.server import Stream
 
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.calls import Call
 from helios_desktop.core.sources.etcd.front import read_from
 from helios_desktop.core.sources.etcd.responses import sender_of
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.core.sources.etcd.fake_member import FakeMember, client_of
 
 

@@ -2,15 +2,15 @@
 
 import pytest
 
-from helios_desktop.core.cluster import procedures
-from helios_desktop.core.cluster.advice import cluster_steps, node_steps
+from helios_desktop.core.cluster.incidents.advice import cluster_steps, node_steps
+from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.sources.etcd.log_end import LOG_END, LogEnd, log_end_of
-from helios_desktop.core.sources.etcd.logs.parsing import parse_log
-from tests.core.sources.etcd.logs.said import ZERO_NS, fatal, ready, said, start, text_of
+from helios_desktop.core.sources.etcd_logs.parse.parser import parse_log
 from tests.core.sources.etcd.polled import PolledCluster
+from tests.core.sources.etcd_logs.said import ZERO_NS, fatal, ready, said, start, text_of
 
 DAMAGED = (start(0, name="c"), fatal(1, "walpb: crc mismatch"))
 

@@ -10,7 +10,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.log_watch import LogWatch
 from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog
-from helios_desktop.core.sources.etcd.route import Route
+from helios_desktop.core.sources.etcd.routes.route import Route
 from helios_desktop.core.system.tasks import in_background
 
 

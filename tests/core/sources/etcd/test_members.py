@@ -8,8 +8,8 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.calls import Call
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.tasks import in_background
 from tests.core.sources.etcd.fake_member import FakeMember, status_of, watching
 from tests.e2e.etcd.cluster import until

@@ -1,11 +1,11 @@
 """A member list cannot make the program connect to any number of addresses."""
 
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.direct import DirectRoute
 from helios_desktop.core.sources.etcd.members import MemberFinder
 from helios_desktop.core.sources.etcd.responses import Member, MemberList
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.etcd.routes.direct import DirectRoute
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
 from tests.core.sources.etcd.hostile_member import Asked, honest, serving
 
 

@@ -16,14 +16,15 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd import direct, node_log, past
-from helios_desktop.core.sources.etcd.logs.contents import contents_since
-from helios_desktop.core.sources.etcd.logs.parsing import parse_log
+from helios_desktop.core.sources.etcd import node_log, past
+from helios_desktop.core.sources.etcd.routes import direct
+from helios_desktop.core.sources.etcd_logs.contents import contents_since
+from helios_desktop.core.sources.etcd_logs.parse.parser import parse_log
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.tasks import Tasks
-from tests.core.sources.etcd.logs.real_logs import real_lines, whole_history
 from tests.core.sources.etcd.polled import PolledCluster
+from tests.core.sources.etcd_logs.real_logs import real_lines, whole_history
 
 CASE = "power-off-leader-slow-timeouts"
 """n2 is leader, and is powered off for a while."""

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.cluster.health import Health
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, METRICS, STATUS
 from tests.core.cluster.polled import PolledCluster
 from tests.core.sources.etcd.captures import state_at

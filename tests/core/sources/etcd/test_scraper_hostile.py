@@ -10,12 +10,12 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.direct import DirectRoute
 from helios_desktop.core.sources.etcd.metrics import QUOTA
+from helios_desktop.core.sources.etcd.routes.direct import DirectRoute
 from helios_desktop.core.sources.etcd.scraper import MAX_METRICS_BYTES, Scraper
-from helios_desktop.core.sources.failures import CallError
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError
 from tests.core.sources.etcd.hostile_member import ON_METRICS, Respond, honest, http, metrics_of, serving
 
 

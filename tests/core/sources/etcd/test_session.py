@@ -14,13 +14,13 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.common_check_steps import prepare_steps
 from helios_desktop.core.sources.check_results import CheckStep
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.etcd.calls import Call
-from helios_desktop.core.sources.etcd.channel import MAX_RESPONSE_BYTES
-from helios_desktop.core.sources.etcd.client import EtcdClient
 from helios_desktop.core.sources.etcd.responses import DATA_HASH, MEMBER_LIST, STATUS
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.channel import MAX_RESPONSE_BYTES
+from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
 from helios_desktop.core.sources.etcd.scraper import Scraper
-from helios_desktop.core.sources.failures import CallError, Failure, explain
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.failures import CallError, Failure, explain
 from tests.core.sources.etcd.fake_member import FakeMember, Reply, session_with, status_of, watching
 
 pytestmark = pytest.mark.usefixtures("short_periods")

@@ -5,7 +5,6 @@ import random
 from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -23,6 +22,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
 )
 from helios_desktop.core.sources.helios.rest import LoginAnswer, RestCall
+from helios_desktop.core.sources.net.failures import Failure
 
 START_NS = 1_800_000_000 * NS
 

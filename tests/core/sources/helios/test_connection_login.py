@@ -4,7 +4,6 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection_io import (
     CancelLogin,
     Connect,
@@ -19,6 +18,7 @@ from helios_desktop.core.sources.helios.connection_io import (
 )
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
+from helios_desktop.core.sources.net.failures import Failure
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionBench
 
 

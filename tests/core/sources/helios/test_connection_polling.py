@@ -9,7 +9,6 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection import MAX_FAILED_POLLS, SOCKET_RETRY_S
 from helios_desktop.core.sources.helios.connection_io import (
     CancelRead,
@@ -38,6 +37,7 @@ from helios_desktop.core.sources.helios.timers import (
     POLL_INTERVALS_S,
     REFUSED_PAUSE_S,
 )
+from helios_desktop.core.sources.net.failures import Failure
 from tests.core.sources.helios.connection_driver import START_NS, ConnectionBench
 
 STATUS: Final = RestCall.STATUS

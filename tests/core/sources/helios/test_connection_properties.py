@@ -13,7 +13,6 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection import STABLE_S, Connection
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -43,7 +42,8 @@ from helios_desktop.core.sources.helios.connection_io import (
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, LoginAnswer, RestCall
 from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
 from helios_desktop.core.sources.helios.timers import FIRST_LIMIT_PAUSE_S, MIN_INTERVAL_S, MIN_SOCKET_AGE_S
-from helios_desktop.core.sources.retry import MAX_BACKOFF_S
+from helios_desktop.core.sources.net.failures import Failure
+from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
 from tests.examples import IS_FUZZING
 
 ENDS: Final = frozenset({Phase.IDLE, Phase.REJECTED, Phase.CLOSED})

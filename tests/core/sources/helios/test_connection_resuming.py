@@ -5,7 +5,6 @@ import pytest
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.failures import Failure
 from helios_desktop.core.sources.helios.connection import STABLE_S
 from helios_desktop.core.sources.helios.connection_io import (
     CloseSocket,
@@ -25,7 +24,8 @@ from helios_desktop.core.sources.helios.connection_io import (
 )
 from helios_desktop.core.sources.helios.rest import LoginAnswer
 from helios_desktop.core.sources.helios.timers import SUSPENDED_S
-from helios_desktop.core.sources.retry import MAX_BACKOFF_S
+from helios_desktop.core.sources.net.failures import Failure
+from helios_desktop.core.sources.net.retry import MAX_BACKOFF_S
 from tests.core.sources.helios.connection_driver import ConnectionBench
 
 PLACE = ResumeCursor("0123456789abcdef", 42)

@@ -7,7 +7,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import CloseSocket, Connect, FirstFrame, Send, SocketOpened, Wake
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import BUFFERED_S, PING_INTERVAL_S, RECEIVE_TIMEOUT_S, SUSPENDED_S
-from helios_desktop.core.sources.retry import FIRST_BACKOFF_S
+from helios_desktop.core.sources.net.retry import FIRST_BACKOFF_S
 from tests.core.sources.helios.connection_driver import ConnectionBench
 
 

@@ -8,10 +8,10 @@ import aiohttp
 import pytest
 
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.gateway_check_steps import CheckSocket
-from helios_desktop.core.sources.source import Endpoint
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
 from tests.tools.go_gateway.gateway import RealGateway
 
 

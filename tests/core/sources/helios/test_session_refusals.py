@@ -10,7 +10,7 @@ import pytest
 import trustme
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.net.address import Address
 from tests.core.sources.helios.small_gateway import (
     SessionWatcher,
     SmallGateway,

@@ -6,8 +6,8 @@ import time
 
 from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.session import HeliosSession
+from helios_desktop.core.sources.net.credentials import Credentials
 from tests.core.sources.helios.small_gateway import SessionWatcher, watched
 from tests.guide_server import PASSWORD, USERNAME, guide_server
 

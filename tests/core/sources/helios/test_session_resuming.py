@@ -17,11 +17,11 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.messages import Metric, ServerError
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_gateway.accounts.accounts import Account, AccountRole, FixedAccounts
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits

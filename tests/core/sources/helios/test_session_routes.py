@@ -13,12 +13,12 @@ import pytest
 import trustme
 
 from helios_desktop.core.model.observation import Cause, Phase
-from helios_desktop.core.sources.address import Address
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.failures import CallError
 from helios_desktop.core.sources.helios import client as calls
 from helios_desktop.core.sources.helios.rest import RECORDING_PATH
-from helios_desktop.core.sources.proxies import proxy_of
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.core.sources.net.proxies import proxy_of
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.core.sources.proxy import proxied
 from tests.trust import trusting

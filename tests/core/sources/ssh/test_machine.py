@@ -11,9 +11,9 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_address
-from helios_desktop.core.sources.credentials import Credentials
-from helios_desktop.core.sources.failures import CallError, explain
-from helios_desktop.core.sources.source import Ask, Endpoint, Question
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
+from helios_desktop.core.sources.net.failures import CallError, explain
 from helios_desktop.core.sources.ssh import machine as machine_module
 from helios_desktop.core.sources.ssh.machine import SshMachine, SshMachines
 from tests.core.sources.ssh.nodes import PASSWORD, Laptop, User, processes, until

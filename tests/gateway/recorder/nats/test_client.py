@@ -6,7 +6,7 @@ from contextlib import closing, suppress
 import pytest
 from nats.aio.client import Client, ErrorCallback
 
-from helios_desktop.core.sources.address import Address
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.client import NatsConnection

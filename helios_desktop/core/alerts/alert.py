@@ -1,0 +1,62 @@
+"""Conditions and alerts. `conditions.py` finds the conditions, and turns them into alerts."""
+
+from msgspec import Struct
+
+from helios_desktop.core.config.settings import AlertKind
+from helios_desktop.core.model.event_types import Severity
+
+AlertKey = tuple[AlertKind, str]
+"""Kind and subject."""
+
+
+class Condition(Struct, frozen=True, gc=False):
+    """Something that is wrong at one point in time.
+
+    subject:  distinguishes it from others of its kind: a node or an observer; "" if there can be only one
+    text:     one or two sentences
+    since_ns: since when it has been so, if that is known
+    is_ending: it seems to be over, so that an alert continues, but none begins
+    nodes:    the members that `text` is about
+    """
+
+    kind: AlertKind
+    subject: str
+    text: str
+    severity: Severity
+    since_ns: int | None = None
+    is_ending: bool = False
+    nodes: tuple[str, ...] = ()
+
+    @property
+    def key(self) -> AlertKey:
+        """The key that identifies the condition."""
+        return self.kind, self.subject
+
+
+class Alert(Struct, frozen=True, gc=False):
+    """A condition that lasted long enough to be reported. A cluster has one active alert per key at most.
+
+    number:   rises with each alert of the cluster
+    severity: the highest one that the condition has had for long enough
+    since_ns: since when the condition has been true, which is earlier than the alert
+    until_ns: when it was resolved; None while it is active
+    after_ns: it was resolved after this time and until `until_ns`
+    times:    how often the condition was true, if it came back soon
+    nodes:    the members that `text` is about
+    """
+
+    number: int
+    kind: AlertKind
+    subject: str
+    text: str
+    severity: Severity
+    since_ns: int
+    after_ns: int
+    until_ns: int | None = None
+    times: int = 1
+    nodes: tuple[str, ...] = ()
+
+    @property
+    def key(self) -> AlertKey:
+        """The key that identifies the condition behind it."""
+        return self.kind, self.subject

@@ -1,0 +1,32 @@
+"""Finds the row of the timeline to which an alert leads."""
+
+from collections.abc import Mapping
+from typing import Final
+
+import numpy as np
+
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.config.settings import AlertKind
+from helios_desktop.core.model.event_filter import EventFilter
+
+_ALERT_TYPES: Final[Mapping[AlertKind, frozenset[str]]] = {
+    "incident": frozenset({"incident", "outage", "incident_changed"}),
+    "observer_lost": frozenset({"connection_lost", "connection_rejected", "status_timeout"}),
+}
+_ALERT_DELAY_NS: Final = 2_000_000_000
+"""Conditions are checked about once per second, so an alert can begin this long after its event."""
+
+
+def event_of_alert(log: EventLog, alert: Alert) -> int | None:
+    """Return the number of the latest event that shows the alert, or of the last one before it; None without events.
+
+    Call it when the alert begins, because a later event may be about another alert.
+    """
+    types = _ALERT_TYPES.get(alert.kind, frozenset[str]())
+    found = log.select(EventFilter(types=types, since_ns=alert.since_ns - _ALERT_DELAY_NS), log.first) if types else []
+    if found:
+        return next((number for number in reversed(found) if log[number].node == alert.subject), found[-1])
+    at_ns, _facets = log.columns(log.first)
+    before = int(np.searchsorted(at_ns, alert.since_ns, side="right"))
+    return log.first + max(0, before - 1) if len(at_ns) else None

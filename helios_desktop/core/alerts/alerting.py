@@ -1,0 +1,145 @@
+"""Finds the alerts of a cluster while it is monitored, and notifies the user as the settings say. Needs no window."""
+
+import socket
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from datetime import datetime
+from pathlib import Path
+
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alert import Alert, Condition
+from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
+from helios_desktop.core.alerts.notifier import Notifier, local_time
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import ClockChange, Kind, Observation
+from helios_desktop.core.monitor.clock import shifted
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.recorded import notification_log_of
+from helios_desktop.core.system.tasks import in_background
+
+
+class ClusterAlerting:
+    """The alerts of one cluster. Once per second, it checks the source that was last passed to `follow`.
+
+    `notifier` delivers them to the webhook and the command.
+    `notify` is called with each alert that the user wants to know about, when it begins, gets a higher severity, or is
+    resolved. During quiet hours it is called later: when they end, and not for what began and was resolved meanwhile.
+    """
+
+    def __init__(
+        self,
+        settings: Callable[[], AlertSettings],
+        notifier: Notifier,
+        *,
+        notify: Callable[[Alert], None] = lambda _alert: None,
+        on_change: Callable[[], None] = lambda: None,
+        now: Callable[[], datetime] = local_time,
+    ) -> None:
+        """`on_change` is called after each change of `all`."""
+        self._settings = settings
+        self.notifier = notifier
+        self._notify = notify
+        self._saved_id = ""
+        self._on_change = on_change
+        self._now = now
+        # Numbers start at the current time, so that none is reused after a restart or after reopening the cluster.
+        self._alerts = Alerts(last_number=int(now().timestamp()))
+        self._waiting: dict[int, Alert] = {}
+        self._notified: set[int] = set()
+        self.source: ClusterSource | None = None
+        """The source that is checked at present."""
+        self._remove_listener: Callable[[], None] = lambda: None
+
+    @property
+    def all(self) -> tuple[Alert, ...]:
+        """The active and the resolved alerts that the user wants to know about."""
+        return tuple(
+            alert for alert in (*self._alerts.active.values(), *self._alerts.resolved) if self._is_wanted(alert)
+        )
+
+    def follow(self, source: ClusterSource | None) -> None:
+        """Check this source from now on. The alerts continue."""
+        if source is not self.source:
+            self.stop()
+            self.source = source
+            if source is not None:
+                self._saved_id = source.config.saved_id
+                self._remove_listener = source.listen(self._on_observation)
+
+    def stop(self) -> None:
+        """Stop checking."""
+        self._remove_listener()
+        self._remove_listener = lambda: None
+        self.source = None
+
+    def _is_wanted(self, alert: Alert) -> bool:
+        return self._settings().notifies(alert.kind, self._saved_id)
+
+    def _on_observation(self, observation: Observation, events: tuple[Event, ...]) -> None:
+        if observation.kind is not Kind.TICK or self.source is None:
+            return
+        for event in events:
+            if isinstance(event.body, ClockChange):
+                # Restart the timers of conditions that are about to become active or resolved.
+                self._alerts = replace(shifted(self._alerts, event.body.by_ns), pending={}, cleared={})
+                self.notifier.shift(event.body.by_ns)
+        found = find_conditions(self.source.state, events)
+        conditions = (*found.conditions, *_not_recording(self.source))
+        before = self._alerts
+        self._alerts, changed = check_alerts(before, replace(found, conditions=conditions), observation.received_ns)
+        if changed or _texts(before) != _texts(self._alerts):
+            self._on_change()
+        self.notifier.update(self.source, self._alerts, changed)
+        self._notify_about(changed)
+
+    def _notify_about(self, changed: Sequence[Alert]) -> None:
+        for alert in changed:
+            if alert.until_ns is not None and alert.number not in self._notified:
+                self._waiting.pop(alert.number, None)
+            elif self._is_wanted(alert):
+                self._waiting[alert.number] = alert
+        if not self._waiting or self._settings().is_quiet(self._now()):
+            return
+        waiting, self._waiting = self._waiting, {}
+        for number, alert in waiting.items():
+            if alert.until_ns is None:
+                self._notified.add(number)
+            else:
+                self._notified.discard(number)
+            self._notify(alert)
+
+
+def _texts(alerts: Alerts) -> list[str]:
+    return [alert.text for alert in alerts.active.values()]
+
+
+def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:
+    status = source.recording
+    if status is None or not status.problem:
+        return ()
+    host = socket.gethostname()  # several gateways can watch the cluster
+    return (Condition("not_recording", host, f"Not recording on {host}: {status.problem}.", Severity.WARNING),)
+
+
+@asynccontextmanager
+async def notifying(
+    config: ClusterConfig,
+    folder: Path,
+    settings: Callable[[], AlertSettings],
+    is_sending: Callable[[], bool] = lambda: True,
+) -> AsyncIterator[ClusterAlerting]:
+    """Find the alerts of a cluster, and send them to the webhook and the command in the settings.
+
+    Call `follow` of the result with the monitor of the cluster. `folder` is that of the journals. For `is_sending`, see
+    `Notifier`.
+    """
+    alerting = ClusterAlerting(settings, Notifier(settings, notification_log_of(config, folder), is_sending=is_sending))
+    async with in_background(alerting.notifier.run(), "notifier"):
+        try:
+            yield alerting
+        finally:
+            alerting.stop()

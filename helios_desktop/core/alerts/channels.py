@@ -1,0 +1,341 @@
+"""Sends one notification to a webhook or to a command. `Notifier` decides what to send, and retries.
+
+The URL of a webhook is a secret: anyone who knows it can post to the channel. Errors and the log contain only its host.
+"""
+
+import asyncio
+import logging
+import os
+import re
+import shlex
+import shutil
+import time
+from collections.abc import Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
+from enum import StrEnum
+from http.client import responses
+from pathlib import Path
+from subprocess import STDOUT
+from typing import Annotated, Final, cast
+
+import msgspec
+from msgspec import Meta, Struct
+from yarl import URL
+
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import TimeStyle, age_text, date_time_text, plain_numbers
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.sources.check_results import Outcome
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, explain
+from helios_desktop.core.system.root import UntrustedError, check_trusted
+from helios_desktop.core.system.tasks import error_name
+
+COMMAND_TIMEOUT_S: Final = 30.0
+_MAX_TEXT_CHARACTERS: Final = 1_000
+_MAX_OUTPUT_BYTES: Final = 1_000
+_LAST_OUTPUT_S: Final = 1.0
+"""How long output is read after a command has exited. A process that it started can keep the pipe open."""
+_WEBHOOK_TIMEOUT_S: Final = 15.0
+_REQUEST_TIMEOUT: Final = 408
+_CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
+_CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
+"""Where a chat would find a mention, a channel or a link, as in `@all`, `[a](b)`, `https://` and `example.com`."""
+_NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
+"""A variable, as in a shell, or a URL. It can be a secret, and errors name the program."""
+_Time = Annotated[int, Meta(ge=0, le=2**63 - 1)]
+
+_log = logging.getLogger(__name__)
+
+
+class Notification(Struct, frozen=True):
+    """What is sent when an incident begins, changes or is resolved.
+
+    cluster:     its name
+    environment: its label, such as PROD; "" for none
+    id:          the same for all notifications of one alert, and never used again
+    text:        one sentence, without the name of the cluster
+    since_ns:    when the alert's condition began, in nanoseconds since the epoch
+    until_ns:    when it was resolved; None if it is active
+    repeat:      0 for the first notification, and higher for each update or reminder
+    is_end_seen: False if it ended at some time before `until_ns`, while the monitor did not run
+    nodes:       the members that this or an earlier notification of the alert is about
+    """
+
+    cluster: str
+    environment: str
+    id: str
+    severity: Severity
+    text: str
+    since_ns: _Time
+    until_ns: _Time | None = None
+    repeat: Annotated[int, Meta(ge=0, le=2**31)] = 0
+    is_end_seen: bool = True
+    nodes: frozenset[str] = frozenset()
+
+
+class AlertChannel(StrEnum):
+    """Where notifications are sent. Programs read the values; they are also the names of the settings."""
+
+    WEBHOOK = "webhook"
+    COMMAND = "command"
+
+
+def channel_name(channel: AlertChannel) -> str:
+    """Return the name of a channel as the user sees it."""
+    return channel.capitalize()
+
+
+class ChannelResult(Struct, frozen=True):
+    """The result of a test at one channel.
+
+    took_s: its duration
+    text:   a whole sentence: what happened
+    advice: the next step for the user, "" for none
+    """
+
+    step: AlertChannel
+    outcome: Outcome
+    took_s: float
+    text: str
+    advice: str = ""
+
+
+class DeliveryError(Exception):
+    """A notification was not delivered. The message is a sentence without secrets.
+
+    advice:        the next step for the user
+    retry_after_s: how long the server asks to wait
+    """
+
+    def __init__(self, sentence: str, advice: str, retry_after_s: float = 0.0) -> None:
+        super().__init__(sentence)
+        self.advice = advice
+        self.retry_after_s = retry_after_s
+
+
+def channels_of(settings: AlertSettings) -> dict[AlertChannel, str]:
+    """Return the channels that are set, each with its URL or its command line."""
+    targets = {AlertChannel.WEBHOOK: settings.webhook.strip(), AlertChannel.COMMAND: settings.command.strip()}
+    return {channel: target for channel, target in targets.items() if target}
+
+
+async def deliver(channel: AlertChannel, settings: AlertSettings, notification: Notification) -> str:
+    """Send a notification once, to a channel that is set. Return a sentence about that. Raises `DeliveryError`."""
+    with _hiding_internal_errors():
+        target, record = channels_of(settings)[channel], notification_record(notification)
+        if channel is AlertChannel.COMMAND:
+            return await _run(target, record)
+        return await _post(target, {**record, "text": _for_chat(str(record["text"]))})
+
+
+async def send_heartbeat(url: str) -> None:
+    """Post an empty JSON object once. Raises `DeliveryError`."""
+    with _hiding_internal_errors():
+        await _post(url, {})
+
+
+@contextmanager
+def _hiding_internal_errors() -> Iterator[None]:
+    try:
+        yield
+    except DeliveryError:
+        raise
+    except Exception as error:  # noqa: BLE001 - its message is not logged, because it can contain the URL
+        sentence = f"Delivery failed because of an internal error ({error_name(error)})."
+        raise DeliveryError(sentence, "If it persists, please report this bug.") from None
+
+
+async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
+    """Send a test notification once, and return one result per channel that is set."""
+    now_ns = time.time_ns()
+    test = Notification(
+        "Helios Desktop", "TEST", f"test-{now_ns // NS}", Severity.INFO, "This is a test notification.", now_ns
+    )
+
+    async def result(channel: AlertChannel) -> ChannelResult:
+        started = time.monotonic()
+        outcome, advice = Outcome.OK, ""
+        try:
+            text = await deliver(channel, settings, test)
+        except DeliveryError as error:
+            outcome, text, advice = Outcome.FAILED, str(error), error.advice
+        return ChannelResult(channel, outcome, time.monotonic() - started, text, advice)
+
+    return tuple(await asyncio.gather(*map(result, channels_of(settings))))
+
+
+def notification_record(notification: Notification) -> dict[str, str | int | None]:
+    """Return the notification as a JSON object. Its keys are a contract. Times are RFC 3339 in UTC.
+
+    `text` is complete, so that it can be read in a chat; `summary` is the sentence without cluster, state and times.
+    """
+    # Each value is one line without control characters, because it also becomes an environment variable.
+    cluster, environment, incident, summary = (
+        detail_of(text, _MAX_TEXT_CHARACTERS)
+        for text in (notification.cluster, notification.environment, notification.id, notification.text)
+    )
+    since_ns, until_ns = notification.since_ns, notification.until_ns
+    name = f"{cluster} ({environment})" if environment else cluster
+    if until_ns is not None:
+        length = plain_numbers(age_text(until_ns - since_ns))
+        unseen = f"This condition no longer applies. Its end was not observed; it lasted at most {length}."
+        text = f"Resolved: {name}: {summary} {f'It lasted {length}.' if notification.is_end_seen else unseen}"
+    else:
+        since = date_time_text(since_ns, TimeStyle.UTC, with_zone=True)
+        word = notification.severity.name.capitalize() + (" (update)" if notification.repeat else "")
+        text = f"{word}: {name}: {summary} Since {since}."
+    return {
+        "text": text,
+        "id": incident,
+        "status": "active" if until_ns is None else "resolved",
+        "severity": notification.severity.name.lower(),
+        "repeat": notification.repeat,
+        "cluster": cluster,
+        "environment": environment or None,
+        "summary": summary,
+        "since": format_timestamp(since_ns),
+        "until": None if until_ns is None else format_timestamp(until_ns),
+    }
+
+
+async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
+    """Post the record to the URL `webhook`. A redirect is an error, so that the body is sent to no other host."""
+    # aiohttp takes 0.2 s to import, so it is imported when there is something to send.
+    import aiohttp  # noqa: PLC0415 - see above
+
+    from helios_desktop.core.sources.net.http import parse_retry_after  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.net.network_errors import failure_of_request  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.net.proxies import proxy_of  # noqa: PLC0415 - see above
+
+    try:
+        url = URL(webhook)
+        address = Address("https" if url.scheme == "https" else "http", url.host or "", url.port or 80)
+    except ValueError:
+        raise DeliveryError("The URL of the webhook is invalid.", "Copy it again.") from None
+    body = msgspec.json.encode(record)
+    proxy = None
+    try:
+        proxy = proxy_of(address)
+        async with (
+            asyncio.timeout(_WEBHOOK_TIMEOUT_S),
+            aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as http,
+            http.post(
+                url,
+                data=body,
+                headers={"Content-Type": "application/json", "User-Agent": "helios-desktop"},
+                proxy=proxy,
+                allow_redirects=False,
+            ) as response,
+        ):
+            status, retry_after_s = response.status, parse_retry_after(response.headers)
+    except CallError as error:
+        failure = error.failure
+    except (aiohttp.ClientError, OSError, UnicodeError) as error:
+        failure = failure_of_request(error, address, proxy)
+    else:
+        _check_status(address.host, status, retry_after_s)
+        return f"Delivered to {address.host}."
+    message = explain(failure.cause, failure.detail, "webhook")
+    if failure.cause is Cause.TLS:
+        advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
+        raise DeliveryError(message.sentence, advice)
+    if failure.cause is Cause.NOT_HELIOS:
+        raise DeliveryError(f"The response of {address.host} is not HTTP.", "Check the port.")
+    raise DeliveryError(message.sentence, message.next_step)
+
+
+def _for_chat(text: str) -> str:
+    """Return the text with an invisible space in whatever looks like markup, since it has names from the cluster."""
+    return _CHAT_MARKUP.sub("\\g<0>\u200b", text).translate(_CHAT_ESCAPES)
+
+
+def _check_status(host: str, status: int, retry_after_s: float) -> None:
+    """Raise `DeliveryError` unless the HTTP status means success."""
+    if 200 <= status < 300:
+        return
+    # The body is not quoted, because it can repeat the URL.
+    answer = f"{status} {responses.get(status, '')}".rstrip()
+    if 300 <= status < 400:
+        raise DeliveryError(f"{host} redirects to another address ({answer}).", "Use the URL of that address.")
+    if status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
+        sentence = f"{host} cannot accept the notification now ({answer})."
+        raise DeliveryError(sentence, "If this continues, check that server.", retry_after_s)
+    advice = "Check the URL, and that the webhook still exists."
+    raise DeliveryError(f"{host} rejected the notification ({answer}).", advice)
+
+
+class _CommandProtocol(asyncio.SubprocessProtocol):
+    """Keeps the beginning of what a command prints. Pipes, unlike temporary files, also work if the disk is full."""
+
+    def __init__(self) -> None:
+        self.output = b""
+        self.has_exited = asyncio.Event()
+        self.is_output_closed = asyncio.Event()
+
+    def pipe_data_received(self, _fd: int, data: bytes) -> None:
+        self.output += data[: _MAX_OUTPUT_BYTES - len(self.output)]
+
+    def pipe_connection_lost(self, fd: int, _error: Exception | None) -> None:
+        if fd == 1:
+            self.is_output_closed.set()
+
+    def process_exited(self) -> None:
+        self.has_exited.set()
+
+
+async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
+    """Run the command with the record as JSON on standard input, and in the environment. Log what it prints."""
+    try:
+        arguments = shlex.split(command)
+    except ValueError:
+        raise DeliveryError("The command has an unclosed quote.", "Correct it in the settings.") from None
+    program = arguments[0]
+    if _NOT_A_PROGRAM.match(program):
+        advice = "Put `env` before a variable. Set a URL as the webhook."
+        raise DeliveryError("The command does not begin with a program.", advice)
+    environment = {f"HELIOS_{key.upper()}": "" if value is None else str(value) for key, value in record.items()}
+    try:
+        if found := shutil.which(program):
+            check_trusted(Path(found))
+        transport, process = await asyncio.get_running_loop().subprocess_exec(
+            _CommandProtocol, *arguments, stderr=STDOUT, env={**os.environ, **environment}
+        )
+    except UntrustedError as error:
+        raise DeliveryError(
+            f"Cannot run {program}: {error}.", "Copy it to a folder that only root can change."
+        ) from None
+    except (OSError, ValueError) as error:
+        number = error.errno if isinstance(error, OSError) else None
+        reason = os.strerror(number) if number else "invalid characters"
+        raise DeliveryError(
+            f"Cannot run {program}: {reason}.",
+            "Use the full path of a program, and make sure that you can execute it.",
+        ) from None
+    try:
+        with closing(transport):  # kills the command if it still runs
+            stdin = cast("asyncio.WriteTransport", transport.get_pipe_transport(0))
+            if not stdin.is_closing():  # a quick command has exited already, and then uvloop refuses to write
+                stdin.write(msgspec.json.encode(record))
+                stdin.close()
+            async with asyncio.timeout(COMMAND_TIMEOUT_S):
+                await process.has_exited.wait()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_LAST_OUTPUT_S):
+                    await process.is_output_closed.wait()
+    except TimeoutError:
+        sentence = f"{program} did not exit within {age_text(COMMAND_TIMEOUT_S * NS)}, and was stopped."
+        raise DeliveryError(sentence, "Run it in a terminal to see what it is waiting for.") from None
+    finally:
+        await process.has_exited.wait()
+        if printed := detail_of(process.output.decode(errors="replace")):
+            _log.info("%s printed: %s", program, printed)
+    code = transport.get_returncode()
+    if code:
+        raise DeliveryError(
+            f"{program} failed with exit code {code}.",
+            "Run it in a terminal, or see its output in the log.",
+        )
+    return f"{program} exited with code 0."

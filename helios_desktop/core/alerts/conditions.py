@@ -1,0 +1,258 @@
+"""Finds the conditions that are worth an alert, about once per second, and turns them into alerts.
+
+A condition is an incident of the cluster, or a problem of the monitor itself.
+"""
+
+from collections.abc import Container, Iterable, Iterator, Mapping
+from types import MappingProxyType
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
+from helios_desktop.core.config.settings import AlertKind
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health, Reachability, Writes
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import RECEIVING
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+
+
+class EndedCondition(Struct, frozen=True, gc=False):
+    """A condition that is over, with its final text."""
+
+    text: str
+    until_ns: int
+
+
+class ConditionReport(Struct, frozen=True, gc=False):
+    """The present conditions.
+
+    unknown: kinds that may have further conditions, because data is missing
+    ended:   what is known about conditions that ended since the last report
+    """
+
+    conditions: tuple[Condition, ...] = ()
+    unknown: frozenset[AlertKind] = frozenset()
+    ended: Mapping[AlertKey, EndedCondition] = MappingProxyType({})
+
+
+def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> ConditionReport:
+    """Find the conditions as of the last tick. Unknown data neither starts nor ends a condition.
+
+    events: the events of the last tick, which contain the final causes of incidents
+    """
+    expected = [observer for observer in state.observers.values() if observer.phase not in NOT_CONNECTED]
+    missing = [observer for observer in expected if _is_missing(observer)]
+    are_all_lost = len(missing) == len(expected)
+    unknown: set[AlertKind] = set()
+    if are_all_lost and (expected or not state.observers):
+        unknown.add("observer_lost")  # if all servers are lost together, that is one condition
+    if not state.members:
+        unknown.add("incident")
+    nodes = {node for incident in state.open_incidents for node in incident.nodes if _explains_silence(state, node)}
+    conditions = (*_lost_observers(missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
+    return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(state, events)))
+
+
+def seems_over(key: AlertKey, state: ClusterState) -> bool:
+    """Return whether the state speaks against an alert whose condition is absent, and whose end was not observed.
+
+    After a restart, the same trouble can be an incident with another subject, or may not be visible yet.
+    """
+    kind, subject = key
+    if kind == "not_recording":
+        return True
+    if kind == "observer_lost":
+        if subject in state.observers:
+            return is_reporting(state.observers[subject])
+        return any(map(is_reporting, state.observers.values()))
+    # A condition, such as a certificate that expires, can last for weeks, and is never the same trouble as another one.
+    incidents = [
+        incident
+        for incident in state.open_incidents
+        if incident.severity > Severity.NOTICE
+        and (incident.subject == subject or _scope(incident.cause) is not Scope.CONDITION)
+    ]
+    member = state.health.members.get(subject)
+    if state.health.level in {Health.UNKNOWN, Health.CRITICAL}:
+        return False
+    if member is None:
+        # The quorum can be back long before the last member is.
+        can_write = state.health.writes in {Writes.WORKING, Writes.IDLE}
+        return not incidents or (can_write and _scope(subject) is Scope.EFFECT)
+    return member.reachability is Reachability.REACHABLE and not any(subject in one.nodes for one in incidents)
+
+
+def _scope(cause: str) -> Scope | None:
+    return RULES[cause].scope if cause in RULES else None
+
+
+def _explains_silence(state: ClusterState, node: str) -> bool:
+    member = state.health.members.get(node)
+    return member is not None and member.reachability is not Reachability.REACHABLE
+
+
+def _open_incidents(state: ClusterState) -> Iterator[Condition]:
+    health = state.health
+    # After an incident's sentence, "No writes for 14 s" would read like an outage.
+    writes_text = "The cluster has a leader, and seems idle." if health.writes is Writes.IDLE else health.writes_text
+    for incident in state.open_incidents:
+        if incident.severity <= Severity.NOTICE:
+            continue
+        is_complete = health.writes is Writes.WORKING or writes_text == incident.sentence
+        text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
+        is_ending = incident.back_ns is not None
+        yield Condition(
+            "incident", incident.subject, text, incident.severity, incident.since_ns, is_ending, incident.nodes
+        )
+
+
+def _ended_incidents(state: ClusterState, events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
+    for event in events:
+        if isinstance(event.body, Incident) and event.body.until_ns is not None:
+            yield ("incident", event.body.subject), EndedCondition(event.body.sentence, event.body.until_ns)
+    for incident in state.open_incidents:
+        if incident.severity <= Severity.NOTICE:  # it may have had an alert before it turned out to be planned work
+            yield ("incident", incident.subject), EndedCondition(incident.sentence, state.now_ns)
+
+
+def is_reporting(observer: ObserverState) -> bool:
+    """Return whether the server reports on its node at present, even if only that the node is stopped."""
+    return observer.phase in RECEIVING and (not observer.is_stale or observer.report.stopped is not None)
+
+
+def _is_missing(observer: ObserverState) -> bool:
+    """Return whether reports should arrive and do not. A server that never sent a status may have none to send."""
+    if is_reporting(observer):
+        return False
+    is_due = observer.topics[Topic.STATUS].requested and observer.last_status_ns is not None
+    return observer.phase not in RECEIVING or is_due
+
+
+def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool) -> Iterator[Condition]:
+    """Find the servers that are lost. `nodes` are those that have an incident."""
+    if are_all_lost and missing:
+        last_ns = max((observer.last_ns for observer in missing if observer.last_ns is not None), default=None)
+        text = f"No data from any {missing[0].server}: the state of the cluster is unknown."
+        yield Condition("observer_lost", "", text, Severity.WARNING, last_ns)
+        return
+    for observer in missing:
+        if observer.node in nodes:
+            continue  # the incident explains it
+        name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
+        text = f"No status from {observer.server} {name}."
+        since_ns = observer.last_ns if observer.phase not in RECEIVING else observer.last_status_ns
+        yield Condition("observer_lost", observer.name, text, Severity.WARNING, since_ns)
+
+
+MAX_RESOLVED: Final = 200
+"""The maximum number of resolved alerts that are kept."""
+DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
+    {"incident": 3.0, "observer_lost": 15.0, "not_recording": 10.0}
+)
+"""How long a condition must last before there is an alert."""
+MAX_CHECK_INTERVAL_NS: Final = 5 * NS
+"""If two checks are further apart, the time between them is unknown: this machine was asleep."""
+REPEAT_NS: Final = 600 * NS
+"""A condition that comes back within this time continues the old alert."""
+_RESOLVE_DELAYS_S: Final = (3, 12, 60)
+"""How long a condition must be gone until its alert is resolved: the first time, the second time, and from then on."""
+
+
+class Alerts(Struct, frozen=True, gc=False):
+    """The alerts of one cluster, as of the last check.
+
+    active:      in the order in which they began
+    resolved:    oldest first
+    pending:     when a condition, or its higher severity, was first seen, while it has not lasted long enough
+    cleared:     when the condition of an active alert disappeared
+    last_number: the number of the latest alert, 0 before the first
+    """
+
+    checked_ns: int = 0
+    active: Mapping[AlertKey, Alert] = MappingProxyType({})
+    resolved: tuple[Alert, ...] = ()
+    pending: Mapping[AlertKey, int] = MappingProxyType({})
+    cleared: Mapping[AlertKey, int] = MappingProxyType({})
+    last_number: int = 0
+
+
+def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[Alerts, tuple[Alert, ...]]:
+    """Return the present alerts, and those that began, got a higher severity or were resolved with this check.
+
+    An alert neither begins nor ends while its condition is unknown. After this machine was asleep, a condition that had
+    not led to an alert yet must last for the whole time again.
+    """
+    conditions = {condition.key: condition for condition in found.conditions}
+    active: dict[AlertKey, Alert] = {}
+    cleared: dict[AlertKey, int] = {}
+    pending: dict[AlertKey, int] = {}
+    changed: list[Alert] = []
+    # Time goes back if a gateway continues with the state of one that has another clock.
+    was_suspended = abs(now_ns - alerts.checked_ns) > MAX_CHECK_INTERVAL_NS
+
+    def seen_ns(key: AlertKey) -> int:
+        return now_ns if was_suspended else alerts.pending.get(key, now_ns)
+
+    def has_lasted(key: AlertKey) -> bool:
+        if now_ns - seen_ns(key) >= DELAYS_S[key[0]] * NS:
+            return True
+        pending[key] = seen_ns(key)
+        return False
+
+    for key, alert in alerts.active.items():
+        condition = conditions.pop(key, None)
+        if condition is not None:
+            times = alert.times + (key in alerts.cleared)
+            active[key] = replace(alert, text=condition.text, nodes=condition.nodes, after_ns=now_ns, times=times)
+            if condition.severity > alert.severity and has_lasted(key):
+                active[key] = replace(active[key], severity=condition.severity)
+                changed.append(active[key])
+        elif alert.kind in found.unknown:
+            active[key] = alert  # its resolve delay starts again
+        else:
+            ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
+            cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
+            ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
+            if now_ns - cleared_ns < _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1] * NS:
+                active[key], cleared[key] = ending, cleared_ns
+            else:
+                changed.append(replace(ending, until_ns=cleared_ns))
+    resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
+    number = alerts.last_number
+    for key, condition in conditions.items():
+        if condition.is_ending or not has_lasted(key):
+            continue
+        number += 1
+        before = _earlier_alert(resolved, key, now_ns - REPEAT_NS)
+        if before is not None:
+            resolved.remove(before)
+        active[key] = _new_alert(number, condition, seen_ns(key), now_ns, before)
+        changed.append(active[key])
+    return Alerts(now_ns, active, tuple(resolved[-MAX_RESOLVED:]), pending, cleared, number), tuple(changed)
+
+
+def _earlier_alert(resolved: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:
+    """Return the last alert for the same condition, if it was resolved after `since_ns`."""
+    return next((alert for alert in resolved if alert.key == key and (alert.until_ns or 0) > since_ns), None)
+
+
+def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, before: Alert | None) -> Alert:
+    return Alert(
+        number,
+        condition.kind,
+        condition.subject,
+        condition.text,
+        condition.severity,
+        since_ns=seen_ns if condition.since_ns is None else min(condition.since_ns, seen_ns),
+        after_ns=now_ns,
+        times=1 if before is None else before.times + 1,
+        nodes=condition.nodes,
+    )

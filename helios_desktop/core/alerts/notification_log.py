@@ -1,0 +1,142 @@
+"""What was delivered to each channel, and what is still due. Pure: `Notifier` stores and delivers it.
+
+Like Alertmanager's notification log, it only moves forward. So the logs of several gateways can be merged in any order.
+"""
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Annotated, Final
+
+from msgspec import Meta, Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alert import Alert, AlertKey
+from helios_desktop.core.alerts.channels import AlertChannel, Notification
+from helios_desktop.core.config.settings import AlertKind
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.clock import shifted
+
+MAX_ENTRIES: Final = 1_000
+"""If a channel fails for longer than it takes to have this many alerts, the oldest resolved ones are dropped."""
+KEPT_ENTRIES: Final = 20
+"""How many finished entries are kept, so that a gateway with an older log does not send them again."""
+REPEAT_NS: Final = 3_600 * NS
+"""How often an alert about the monitor itself is repeated. While it lasts, silence does not mean that all is well."""
+
+Stage = tuple[bool, Severity, int]
+"""How far an alert has come: whether it is resolved, its severity, and how often it was repeated."""
+_NOTHING: Final[Stage] = (False, Severity.INFO, -1)
+
+
+class SentAlert(Struct, frozen=True):
+    """One alert, from its first notification until its end was delivered.
+
+    active, resolved: the latest notification of each status
+    delivered:        the channels that were set while it was active, with the stage that each has received
+    """
+
+    kind: AlertKind
+    subject: str
+    active: Notification
+    resolved: Notification | None = None
+    delivered: Mapping[AlertChannel, Stage] = {}
+
+    @property
+    def key(self) -> AlertKey:
+        """The key of its condition."""
+        return self.kind, self.subject
+
+    def has_ended(self, alert: Alert) -> bool:
+        """Return whether this is the end of that alert, and not of an earlier one with the same key."""
+        return self.key == alert.key and self.resolved is not None and (self.resolved.until_ns or 0) >= alert.since_ns
+
+    def due(self, channel: AlertChannel) -> Notification | None:
+        """Return what the channel must get next. An alert that is over by now is still sent before its end."""
+        stage = self.delivered.get(channel)
+        if stage is None:
+            return None
+        return next((one for one in (self.active, self.resolved) if one and _stage(one) > stage), None)
+
+
+NotificationLog = Annotated[dict[str, SentAlert], Meta(max_length=MAX_ENTRIES)]
+"""By id, oldest first."""
+
+
+def _stage(notification: Notification) -> Stage:
+    return notification.until_ns is not None, notification.severity, notification.repeat
+
+
+def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
+    """Return the entry for a new alert. Gateways that share their observations give it the same id."""
+    first_id = "-".join(filter(None, (cluster, alert.kind, alert.subject, str(alert.since_ns // NS))))
+    alert_id, times = first_id, 1
+    while alert_id in log:  # an incident that comes back soon keeps its beginning
+        times += 1
+        alert_id = f"{first_id}-{times}"
+    notification = Notification(cluster, environment, alert_id, alert.severity, alert.text, alert.since_ns)
+    return SentAlert(alert.kind, alert.subject, replace(notification, nodes=frozenset(alert.nodes)))
+
+
+def continued(entry: SentAlert, alert: Alert, channels: Iterable[AlertChannel], now_ns: int) -> SentAlert:
+    """Return the entry of an alert that is active.
+
+    It is due again with a higher severity, a reminder, a new channel, or a member that it has not named yet.
+    """
+    active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
+    if alert.kind == "incident":
+        repeat = active.repeat + (nodes != active.nodes)
+    else:
+        repeat = (now_ns - active.since_ns) // REPEAT_NS
+    if alert.severity > active.severity or repeat > active.repeat:
+        severity = max(alert.severity, active.severity)
+        active = replace(active, text=alert.text, severity=severity, repeat=max(repeat, active.repeat), nodes=nodes)
+    return replace(entry, active=active, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
+
+
+def ended(entry: SentAlert, text: str, until_ns: int, *, is_end_seen: bool = True) -> SentAlert:
+    """Return the entry of an alert that is over."""
+    until_ns = max(until_ns, entry.active.since_ns)  # the clock can have been set back
+    return replace(entry, resolved=replace(entry.active, text=text, until_ns=until_ns, is_end_seen=is_end_seen))
+
+
+def moved(entry: SentAlert, by_ns: int) -> SentAlert:
+    """Return the entry after the clock was set by `by_ns`. Its id stays. No time is moved before the epoch."""
+    return shifted(entry, max(by_ns, -entry.active.since_ns))
+
+
+def with_delivery(entry: SentAlert, channel: AlertChannel, notification: Notification) -> SentAlert:
+    """Return the entry after a channel has accepted a notification."""
+    stage = max(_stage(notification), entry.delivered.get(channel, _NOTHING))
+    return replace(entry, delivered={**entry.delivered, channel: stage})
+
+
+def merged(own: NotificationLog, other: NotificationLog) -> NotificationLog:
+    """Return the entries of both logs, each as far as it has come in either."""
+    return own | {key: _merged(own[key], entry) if key in own else entry for key, entry in other.items()}
+
+
+def _merged(one: SentAlert, other: SentAlert) -> SentAlert:
+    def order(notification: Notification) -> tuple[Stage, bool, int, str, list[str]]:
+        earliness = -(notification.until_ns or 0)
+        return _stage(notification), notification.is_end_seen, earliness, notification.text, sorted(notification.nodes)
+
+    return replace(
+        one,
+        active=max(one.active, other.active, key=order),
+        resolved=max(filter(None, (one.resolved, other.resolved)), key=order, default=None),
+        delivered={
+            channel: max(one.delivered.get(channel, _NOTHING), other.delivered.get(channel, _NOTHING))
+            for channel in {*one.delivered, *other.delivered}
+        },
+    )
+
+
+def pruned(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[NotificationLog, int]:
+    """Return the log in order, without old finished entries, and how many due ones had to be dropped."""
+    entries = sorted(log.items(), key=lambda item: (item[1].active.since_ns, item[0]))
+    ends = sorted((entry.resolved.until_ns or 0, key) for key, entry in entries if entry.resolved is not None)
+    due = [key for _until_ns, key in ends if any(map(log[key].due, channels))]
+    finished = [key for _until_ns, key in ends if not any(map(log[key].due, channels))]
+    excess = max(len(finished) - KEPT_ENTRIES, len(entries) - MAX_ENTRIES, 0)
+    dropped = set([*finished, *due, *(key for key, entry in entries if entry.resolved is None)][:excess])
+    return {key: entry for key, entry in entries if key not in dropped}, max(0, excess - len(finished))

@@ -1,0 +1,309 @@
+"""Delivers each alert of a cluster, and its end, at least once.
+
+Delivery is state, not an event: each check compares the alerts with the notification log, and each channel is sent what
+the log says that it lacks. So a restart, a take-over by another gateway and an outage of the webhook are the same case.
+"""
+
+import asyncio
+import logging
+import random
+import time
+from collections import Counter
+from collections.abc import Awaitable, Callable, Collection
+from contextlib import suppress
+from datetime import datetime
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from helios_desktop.core.alerts import notification_log
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.channels import (
+    AlertChannel,
+    DeliveryError,
+    Notification,
+    channel_name,
+    channels_of,
+    deliver,
+)
+from helios_desktop.core.alerts.conditions import Alerts, seems_over
+from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.settings import AlertKind, AlertSettings
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
+from helios_desktop.core.sources.net.retry import Backoff
+from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.root import check_trusted
+from helios_desktop.core.system.tasks import keep_running
+from helios_desktop.core.system.threads import in_thread
+
+UNSEEN_END_CHECKS: Final = 15
+"""For how many checks the alert of an earlier run must seem over. Some rules need that long to find its cause again."""
+STANDBY_CHECKS: Final = 30
+"""For how many checks a notification is left to the gateway that sends. That one may lack the channel, or a route."""
+OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
+"""Alerts about this process, which no other gateway can send or resolve."""
+_SAVE_WAIT_S: Final = 2.0
+"""How long a notification waits for the log to be written. A disk that hangs must not keep it back."""
+_SAVE_RETRY_S: Final = 5.0
+_RESERVED_BYTES: Final = 64 * 1024
+"""The file is padded to this size, so that it can be overwritten while the disk is full."""
+_MAX_BYTES: Final = 16 * 1024 * 1024
+_MAX_RETRY_AFTER_S: Final = 600.0
+
+_log = logging.getLogger(__name__)
+
+
+def local_time() -> datetime:
+    """Return the current local time."""
+    return datetime.now().astimezone()
+
+
+class Notifier:
+    """Sends the alerts of one cluster to the webhook and the command in the settings, while `run` runs.
+
+    Each channel is retried until it accepts a notification, independently of the other one. So it can get one twice, if
+    its response was lost or the process was killed.
+    """
+
+    def __init__(
+        self,
+        settings: Callable[[], AlertSettings],
+        path: Path | None,
+        *,
+        is_sending: Callable[[], bool] = lambda: True,
+        now: Callable[[], datetime] = local_time,
+        sleep: Callable[[float], Awaitable[object]] = asyncio.sleep,
+    ) -> None:
+        """Read the log of the last run.
+
+        settings:   is called for each attempt, so that changes take effect immediately
+        path:       the file of the log; None keeps it in memory
+        is_sending: false while another gateway sends the alerts of the cluster. Then `OWN_KINDS` are sent, and
+                    what is still due after `STANDBY_CHECKS`
+        """
+        self._settings = settings
+        self._path = path
+        self._is_sending = is_sending
+        self._now = now
+        self._sleep = sleep
+        self._entries = {} if path is None else _read(path)
+        self._checks_over = Counter[str]()
+        self._checks_due = Counter[tuple[str, AlertChannel]]()
+        self._failures: dict[AlertChannel, str] = {}
+        self._wake = {channel: asyncio.Event() for channel in AlertChannel}
+        self._is_changed, self._is_saved = asyncio.Event(), asyncio.Event()
+        self._is_saved.set()
+        self._has_file = False
+        self._save_problem = ""
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        """Sentences that say why alerts do not arrive, or may get lost; none if all is well. They have no secrets."""
+        failures = (f"{channel_name(channel)}: {text}" for channel, text in self._failures.items())
+        return tuple(filter(None, (*failures, self._save_problem)))
+
+    @property
+    def due_counts(self) -> dict[str, int]:
+        """The `due_count` of each channel that is set."""
+        return {channel: self.due_count(channel) for channel in channels_of(self._settings())}
+
+    def due_count(self, channel: AlertChannel) -> int:
+        """Return for how many alerts this process has a notification that the channel has not accepted yet."""
+        return len(self._due(channel))
+
+    @property
+    def shared_log(self) -> NotificationLog:
+        """The entries that other gateways of the cluster need to continue."""
+        return {key: entry for key, entry in self._entries.items() if entry.kind not in OWN_KINDS}
+
+    def merge(self, other: NotificationLog) -> None:
+        """Add the `shared_log` of another gateway."""
+        shared = {key: entry for key, entry in other.items() if entry.kind not in OWN_KINDS}
+        self._replace(notification_log.merged(self._entries, shared))
+
+    def shift(self, by_ns: int) -> None:
+        """Follow a correction of the clock, so that durations and reminders stay right."""
+        self._replace({key: notification_log.moved(entry, by_ns) for key, entry in self._entries.items()})
+
+    def update(self, source: ClusterSource, alerts: Alerts, changed: Collection[Alert]) -> None:
+        """Compare the log with the alerts. Call it after each check, with the result of `check_alerts`."""
+        settings, entries = self._settings(), dict(self._entries)
+        channels = channels_of(settings)
+        if channels and not self._has_file:
+            self._has_file = True
+            self._is_changed.set()  # reserves the space
+        unresolved = {key: entry for key, entry in entries.items() if entry.resolved is None}
+        if channels and not settings.is_quiet(self._now()):
+            known = {entry.key for entry in unresolved.values()}
+            back = (incident for incident in source.state.open_incidents if incident.back_ns is not None)
+            ending = {*alerts.cleared, *(("incident", incident.subject) for incident in back)}
+            for alert in alerts.active.values():
+                if alert.key in known:
+                    continue
+                entry = notification_log.opened(entries, alert, source.config.name, environment_of(source))
+                # Another gateway can have sent its end earlier than this one would, which may be replaying the stream.
+                may_be_behind = alert.key in ending or not self._sends(alert)
+                is_sent = may_be_behind and any(other.has_ended(alert) for other in entries.values())
+                if settings.notifies(alert.kind, source.config.saved_id) and not is_sent:
+                    unresolved[entry.active.id] = entry
+        for key, entry in unresolved.items():
+            if (active := alerts.active.get(entry.key)) is not None:
+                self._checks_over.pop(key, None)
+                entries[key] = notification_log.continued(entry, active, channels, alerts.checked_ns)
+            elif self._sends(entry):
+                entries[key] = self._ended(key, entry, source.state, alerts, changed)
+        due = ((key, channel) for key, entry in entries.items() for channel in channels if entry.due(channel))
+        self._checks_due = Counter({one: self._checks_due[one] + 1 for one in due})
+        self._replace(entries)
+
+    def _ended(
+        self, key: str, entry: SentAlert, state: ClusterState, alerts: Alerts, changed: Collection[Alert]
+    ) -> SentAlert:
+        """Return an entry without an active alert: resolved if there is evidence for that, otherwise unchanged."""
+        is_over = entry.key not in alerts.pending and seems_over(entry.key, state)
+        for alert in reversed(alerts.resolved):
+            until_ns = alert.until_ns or 0
+            # Times alone prove nothing: the entry can be from a gateway with another clock.
+            if alert.key == entry.key and (alert in changed or (is_over and until_ns >= entry.active.since_ns)):
+                return notification_log.ended(entry, alert.text, until_ns)
+        # It is from an earlier run, or from another gateway.
+        self._checks_over[key] = self._checks_over[key] + 1 if is_over else 0
+        if self._checks_over[key] < UNSEEN_END_CHECKS:
+            return entry
+        del self._checks_over[key]
+        until_ns = alerts.checked_ns - (UNSEEN_END_CHECKS - 1) * NS
+        return notification_log.ended(entry, entry.active.text, until_ns, is_end_seen=False)
+
+    def _sends(self, alert: Alert | SentAlert) -> bool:
+        return alert.kind in OWN_KINDS or self._is_sending()
+
+    def _replace(self, entries: NotificationLog) -> None:
+        if entries != self._entries:
+            entries, dropped = notification_log.pruned(entries, channels_of(self._settings()))
+            if dropped:
+                _log.error("too many alerts are waiting for delivery; dropped the oldest %d", dropped)
+        if entries != self._entries:
+            self._entries = entries
+            self._is_saved.clear()
+            self._is_changed.set()
+        # Also without a change: quiet hours end, settings change, and this gateway can become the one that sends.
+        for channel, wake in self._wake.items():
+            if self._due(channel):
+                wake.set()
+            elif not self._undelivered(channel):  # that another gateway sends now does not repair the channel
+                self._failures.pop(channel, None)
+
+    def _due(self, channel: AlertChannel) -> dict[str, Notification]:
+        return {
+            key: one
+            for key, one in self._undelivered(channel).items()
+            if self._sends(self._entries[key]) or self._checks_due[key, channel] > STANDBY_CHECKS
+        }
+
+    def _undelivered(self, channel: AlertChannel) -> dict[str, Notification]:
+        due = {key: one for key, entry in self._entries.items() if (one := entry.due(channel))}
+        settings = self._settings()
+        return due if due and channel in channels_of(settings) and not settings.is_quiet(self._now()) else {}
+
+    async def run(self) -> None:
+        """Store the log and deliver notifications until cancelled."""
+        try:
+            async with asyncio.TaskGroup() as group:
+                group.create_task(keep_running(self._keep_saved, "storing the notification log"))
+                for channel in AlertChannel:
+                    group.create_task(keep_running(partial(self._deliver_all, channel), f"the alert {channel}"))
+        finally:
+            if not self._is_saved.is_set():
+                await self._save()
+
+    async def _keep_saved(self) -> None:
+        while True:
+            await self._is_changed.wait()
+            self._is_changed.clear()
+            await self._save()
+            if self._save_problem:
+                await self._sleep(_SAVE_RETRY_S)
+                self._is_changed.set()
+            elif not self._is_changed.is_set():
+                self._is_saved.set()
+
+    async def _save(self) -> None:
+        problem = ""
+        if self._path is not None and (self._entries or self._has_file):
+            try:
+                await in_thread(partial(_write, self._path, self._entries))
+            except OSError as error:
+                problem = f"Cannot store which alerts were sent: {error.strerror or error}."
+                if problem != self._save_problem:
+                    _log.error("%s: %s After a restart, their resolutions may not be sent.", self._path, problem)
+        self._save_problem = problem
+
+    async def _deliver_all(self, channel: AlertChannel) -> None:
+        backoff, attempts = Backoff(random.SystemRandom()), Counter[str]()
+        while True:
+            if self._due(channel) and not self._save_problem:
+                # Otherwise a kill could leave an alert at the receiver that no later run knows of.
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_SAVE_WAIT_S):
+                        await self._is_saved.wait()
+            due = self._due(channel)
+            if not due:
+                self._wake[channel].clear()
+                await self._wake[channel].wait()
+                continue
+            # The oldest first, unless it has failed: a receiver that rejects one notification still gets the others.
+            key = min(due, key=lambda one: attempts[one])
+            try:
+                await deliver(channel, self._settings(), due[key])
+            except DeliveryError as error:
+                attempts[key] += 1
+                self._report(channel, f"{error} {error.advice}")
+                now_ns = time.monotonic_ns()
+                backoff.after_failure(now_ns, min(error.retry_after_s, _MAX_RETRY_AFTER_S))
+                await self._sleep((backoff.retry_ns - now_ns) / NS)
+                continue
+            backoff.failures = 0
+            attempts.clear()
+            if self._failures.pop(channel, None):
+                _log.warning("%s: notifications are delivered again", channel)
+            if (entry := self._entries.get(key)) is not None:
+                self._replace(self._entries | {key: notification_log.with_delivery(entry, channel, due[key])})
+
+    def _report(self, channel: AlertChannel, problem: str) -> None:
+        if self._failures.get(channel) != problem:
+            _log.warning("%s: a notification was not delivered, and is retried: %s", channel, problem)
+        self._failures[channel] = problem
+
+
+def _read(path: Path) -> NotificationLog:
+    try:
+        check_trusted(path)  # its texts are passed to the command
+        if not path.is_file():
+            return {}
+        with path.open("rb") as file:
+            log: NotificationLog = msgspec.json.decode(file.read(_MAX_BYTES), type=NotificationLog)
+    except (OSError, *DECODE_ERRORS) as error:
+        _log.error("%s is ignored, so resolutions of earlier alerts are not sent: %s", path, error)
+        return {}
+    return log
+
+
+def _write(path: Path, log: NotificationLog) -> None:
+    data = msgspec.json.encode(log).ljust(_RESERVED_BYTES)
+    check_trusted(path)
+    path.parent.mkdir(parents=True, exist_ok=True)
+    try:
+        with AtomicFile(path) as target:
+            target.file.write(data)
+            target.sync()
+            target.commit()
+    except OSError:
+        if not path.is_file() or len(data) > path.stat().st_size:
+            raise
+        with path.open("r+b") as file:  # needs no new blocks
+            file.write(data.ljust(path.stat().st_size))

@@ -1,0 +1,45 @@
+"""Which members reach each other. A link without evidence is left out, so it is neither good nor bad news."""
+
+from typing import NamedTuple
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.health import Reachability
+
+
+class PeerLink(NamedTuple):
+    """The link between two members, whose ids are sorted. If it does not work, it fails in one direction or in both."""
+
+    first: str
+    second: str
+    works: bool
+
+    @property
+    def text(self) -> str:
+        """The link as a sentence, without a tense."""
+        return f"{'Contact' if self.works else 'No contact'} between {self.first} and {self.second}."
+
+
+def peer_links(state: ClusterState) -> list[PeerLink]:
+    """Return the links that the valid reports prove to work or to fail, sorted."""
+    evidence, health = Evidence(state), state.health
+    members = health.members
+    found: dict[tuple[str, str], bool] = {}
+
+    def add(node: str, peer: str, *, works: bool) -> None:
+        pair = min(node, peer), max(node, peer)
+        found[pair] = works and found.get(pair, True)
+
+    for node in evidence.valid.keys() & members.keys():
+        for peer, contact in evidence.contacts(node).items():
+            if peer not in members or contact.is_lost is None:
+                continue
+            if contact.is_lost:
+                add(node, peer, works=False)
+            # Messages in one direction prove no link, and the last ones can be from before a cut.
+            elif all(members[one].reachability is Reachability.REACHABLE for one in (node, peer)):
+                add(node, peer, works=True)
+    for node, member in members.items():
+        if member.reachability is Reachability.PARTITIONED and health.leader not in (None, node):
+            add(node, health.leader or "", works=False)
+    return [PeerLink(*pair, works) for pair, works in sorted(found.items())]

@@ -1,0 +1,215 @@
+"""The reports that are still valid at one point in time. A statement about the present rests only on these."""
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.cluster.health.role_spans import member_since_ns
+from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
+from helios_desktop.core.model.observation import Observation, Phase
+from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, ProvedCondition, Role
+from helios_desktop.core.model.timestamps import NS
+
+MEASUREMENT_VALID_NS: Final = 7 * NS // 2
+_STATUSES_UNTIL_FOUND: Final = 4
+
+
+class PeerContact(Struct, frozen=True, gc=False):
+    """Whether a member receives the messages that it expects from a peer.
+
+    is_lost:   None if the report proves nothing
+    silent_ns: for how long messages were due and none arrived, when that was reported
+    contact_ns: a message arrived at this time or later
+    """
+
+    is_lost: bool | None
+    silent_ns: int
+    contact_ns: int | None
+    observation: Observation
+
+
+class Evidence:
+    """The reports that are valid at the time of a state.
+
+    capabilities: of its servers
+    duplicates:   the ids that two nodes claim
+    observers:    the observer of each member, whether its report is valid or not
+    valid:        the observers of members whose last status or role is still current
+    voters:       the members that vote
+    quorum:       how many of them are a majority
+    is_partial:   there may be more members than are known
+    cut_off_ns:   a peer that is silent, but still reports to the monitor, counts as slow until this time has passed
+    conditions:   what the sources have themselves proved about the cluster or its members, by cause
+    """
+
+    def __init__(self, state: ClusterState) -> None:
+        self.state = state
+        self.now_ns = state.now_ns
+        # After another gateway has taken over, the observers can differ in how often they poll.
+        known = (one.capabilities for one in state.observers.values() if one.node)
+        self.capabilities = max(known, key=lambda one: one.slowdown, default=Capabilities())
+        self.cut_off_ns = self.capabilities.contact_timeout_ns + self.capabilities.status_period_ns
+        self.duplicates = self._find_duplicates()
+        # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.
+        unique = [
+            observer
+            for observer in state.observers.values()
+            if observer.node not in self.duplicates or observer.report.has_role(Role.LEADER)
+        ]
+        by_node = observers_by_node(unique, connected_only=True)
+        self.observers = {node: by_node[node] for node in state.members if node in by_node}
+        self.valid = {node: observer for node, observer in self.observers.items() if self._is_valid(observer)}
+        dropped = {change.node for change in state.changes if change.kind == "dropped"}
+        self.voters = frozenset(node for node, one in state.members.items() if not one.is_learner) - dropped
+        self.quorum = quorum_of(len(self.voters))
+        self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
+        self.conditions: dict[str, list[ProvedCondition]] = {}
+        for observer in state.observers.values():
+            for condition in observer.report.conditions:
+                if observer.capabilities.has_hindsight or all(node in state.members for node in condition.nodes):
+                    self.conditions.setdefault(condition.cause, []).append(condition)
+        self._contacts: dict[str, Mapping[str, PeerContact]] = {}
+
+    def paced(self, duration_ns: int) -> int:
+        """Return the time in which as many reports arrive as usually do in `duration_ns`."""
+        return duration_ns * self.capabilities.slowdown
+
+    def _is_valid(self, observer: ObserverState) -> bool:
+        report = observer.report
+        if observer.is_catching_up or observer.is_refused or report.stopped is not None or report.role is None:
+            return False
+        return self.now_ns - report.reported_ns <= observer.valid_ns
+
+    def _find_duplicates(self) -> frozenset[str]:
+        """Return the ids that two nodes claim: a configuration error, and no change of a role.
+
+        Such a node lists its own id among its peers, or another server reports another role for the same id.
+        """
+        by_node: dict[str, list[ObserverState]] = {}
+        for observer in self.state.observers.values():
+            if observer.node is not None and observer.report.status is not None and self._is_valid(observer):
+                by_node.setdefault(observer.node, []).append(observer)
+        found = set()
+        for node, observers in by_node.items():
+            roles = [observer.report.role for observer in observers if observer.report.role is not None]
+            first_ns = max(role.at_ns for role in roles)
+            is_repeated = all(observer.report.reported_ns > first_ns + NS for observer in observers)
+            if any(one.report.lists_itself_twice for one in observers) or (
+                len({role.value for role in roles}) > 1 and is_repeated
+            ):
+                found.add(node)
+        return frozenset(found)
+
+    def status(self, node: str) -> MemberStatus | None:
+        """Return the member's status if it is valid, and no later change of its role is known."""
+        report = self.valid[node].report if node in self.valid else None
+        if report is None or report.status is None or not report.has_role(report.status.value.role):
+            return None
+        return report.status.value if self.now_ns - report.status.at_ns <= self.valid[node].valid_ns else None
+
+    def measurements(self, node: str) -> tuple[Measurement, ...]:
+        """Return the member's last measurements, oldest first; none if the latest is not current."""
+        observer = self.observers.get(node)
+        found = () if observer is None or observer.is_refused else observer.report.measurements
+        return found if found and self.now_ns - found[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS) else ()
+
+    def has_no_leader(self, node: str) -> bool:
+        """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4)."""
+        status = self.status(node)
+        is_candidate = node in self.valid and self.valid[node].report.has_role(Role.CANDIDATE)
+        return is_candidate or (status is not None and status.has_leader is False)
+
+    def is_running(self, node: str, since_ns: int) -> bool:
+        """Return whether the member has responded to the monitor during the whole time since then."""
+        observer = self.valid.get(node)
+        if observer is None or observer.steady_ns is None:
+            return False
+        restart = observer.report.restart
+        return max(observer.steady_ns, 0 if restart is None else restart.at_ns) <= since_ns
+
+    def missing_links(self, node: str) -> int:
+        """Return how many of its links to other members are proved to have been down lately."""
+        latest = next(reversed(self.measurements(node)), None)
+        if latest is None or latest.links is None or latest.links_since_ns is None:
+            return 0
+        peers = [peer for peer, one in self.state.members.items() if peer != node and one.is_started]
+        new = sum(self.has_joined(peer, self.now_ns - latest.links_since_ns + 2 * NS) for peer in peers)
+        return max(0, len(peers) - new - latest.links)
+
+    def is_cut_off(self, node: str) -> bool:
+        """Return whether it misses all its links, or more than those to members that may be down."""
+        peers = [peer for peer, one in self.state.members.items() if peer != node and one.is_started]
+        missing = self.missing_links(node)
+        return missing > sum(not self.measurements(peer) for peer in peers) or 0 < missing == len(peers)
+
+    def contacts(self, node: str) -> Mapping[str, PeerContact]:
+        """Return whether the member has contact with each peer from which it expects messages in its present role."""
+        if node not in self._contacts:
+            self._contacts[node] = dict(self._find_contacts(self.valid[node])) if node in self.valid else {}
+        return self._contacts[node]
+
+    def _find_contacts(self, observer: ObserverState) -> Iterator[tuple[str, PeerContact]]:
+        report, timeout_ns = observer.report, observer.capabilities.contact_timeout_ns
+        contacts, role = report.contacts, report.role
+        if contacts is None or role is None or contacts.at_ns <= role.at_ns:
+            return
+        if self.now_ns - contacts.at_ns > max(observer.valid_ns, self.paced(MEASUREMENT_VALID_NS)):
+            return
+        since_ns = role.at_ns
+        if role.value not in (Role.LEADER, Role.CANDIDATE):
+            if observer.capabilities.reports_latency or report.term is None:
+                return  # a follower sends no RPCs, and only repeats what it measured in another role
+            since_ns = max(since_ns, report.term.at_ns)
+        for peer, contact in contacts.value.items():
+            # No messages were due before both had their roles.
+            silent_ns = contacts.at_ns - max(since_ns, member_since_ns(self.state, peer), contact.quiet_ns or 0)
+            is_lost: bool | None = silent_ns > timeout_ns
+            if contact.quiet_ns is None:
+                is_lost = contact.is_failing or None
+            elif not is_lost and (contact.contact_ns is None or contacts.at_ns - contact.quiet_ns > timeout_ns):
+                is_lost = None  # there was no message yet
+            yield peer, PeerContact(is_lost, silent_ns, contact.contact_ns, contacts.observation)
+
+    def is_connecting(self, node: str | None = None) -> bool:
+        """Return whether the first attempt to reach this member, or any, has not ended or not begun.
+
+        A login with SSH can take many seconds. Other members are tried after the second status of the first one.
+        """
+        observers = self.state.observers.values()
+        if not self.capabilities.is_own_process or any(
+            node is not None and one.node == node and not _is_first_attempt(one) for one in observers
+        ):
+            return False
+        if len(observers) > 1:
+            return any(map(_is_first_attempt, observers))
+        return all(len(one.report.statuses) < _STATUSES_UNTIL_FOUND and not one.report.timed_out for one in observers)
+
+    def lacks_quorum_without(self, voters: int) -> bool:
+        """Return whether the cluster has no quorum without this many voters."""
+        return len(self.voters) - voters < self.quorum
+
+    def has_joined(self, node: str, within_ns: int) -> bool:
+        """Return whether the member was added within that time."""
+        added = (one for one in self.state.changes if one.kind == "added" and one.node == node)
+        return any(self.now_ns - change.at_ns <= within_ns for change in added)
+
+    def has_majority(self, node: str, within_ns: int = 0) -> bool | None:
+        """Return whether a majority responds to a leader; None if it does not report that.
+
+        within_ns: a lost peer still counts if it responded within this time
+        """
+        contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
+        lost = sum(one is not None and one.is_lost is True and one.silent_ns > within_ns for one in contacts)
+        unknown = sum(one is None or one.is_lost is None for one in contacts)
+        return False if self.lacks_quorum_without(lost) else None if self.lacks_quorum_without(lost + unknown) else True
+
+
+def _is_first_attempt(observer: ObserverState) -> bool:
+    is_first = (observer.phase, observer.epoch) in {(Phase.CONNECTING, 0), (Phase.LIVE, 1)}
+    return is_first and observer.last_status_ns is None and observer.report.timed_out is None
+
+
+def quorum_of(voters: int) -> int:
+    """Return how many votes a leader needs (Raft paper §5.2)."""
+    return voters // 2 + 1

@@ -1,0 +1,161 @@
+"""Who is the leader? This is the only place that decides it."""
+
+from collections.abc import Mapping
+
+from msgspec import Struct
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+
+
+class Leadership(Struct, frozen=True, gc=False):
+    """`leader` can be None although `exists` is True: not all followers name it (wire.md §4).
+
+    exists:            False only if so many members have no leader that the rest cannot have one
+    gets_no_responses: a majority follows the leader, but its responses are lost, so that nothing can be committed
+    """
+
+    exists: bool | None = None
+    leader: str | None = None
+    term: int | None = None
+    gets_no_responses: bool = False
+
+
+def find_leadership(evidence: Evidence) -> Leadership:
+    """Return the leader of the latest term that a majority does not contradict."""
+    voters = {node: observer for node, observer in evidence.valid.items() if node in evidence.voters}
+    # A member that became leader without naming its term is in the latest one.
+    claims = sorted(
+        (observer.report.present_term or evidence.state.term or 0, observer.report.reported_ns, node)
+        for node, observer in voters.items()
+        if observer.report.has_role(Role.LEADER)
+    )
+    # In a split brain, the known leader stays. Otherwise each status would be a change of the leader.
+    claims.sort(key=lambda claim: (claim[0], claim[2] == evidence.state.health.leader))
+    leaderless = set(filter(evidence.has_no_leader, voters))
+    for term, at_ns, node in reversed(claims):
+        later = _count_later(term, voters)
+        without = sum(voters[other].report.reported_ns > at_ns for other in leaderless)
+        is_deposed = evidence.lacks_quorum_without(max(later, without)) or _is_replaced(node, term, evidence)
+        if not is_deposed and evidence.has_majority(node) is not False:
+            return Leadership(True, node, voters[node].report.present_term)
+        followers = {other for other, one in voters.items() if _term(one) == term and _is_steady_follower(one)}
+        is_cut_off = evidence.has_majority(node, evidence.cut_off_ns) is False
+        if not is_deposed and len(followers) + 1 >= evidence.quorum:
+            # Until then it may only be slow, and while it commits, a majority responds.
+            rises = evidence.state.writes.rises
+            is_deaf = is_cut_off and (not rises or evidence.now_ns - rises[-1].at_ns > evidence.cut_off_ns)
+            return Leadership(True, node if is_deaf else None, term or None, is_deaf)
+        if is_cut_off:
+            leaderless |= {node, *followers}  # nothing that it accepts is committed
+    named = _find_named_leader(evidence)
+    if named is not None and not evidence.lacks_quorum_without(_count_later(named.term or 0, voters)):
+        return named
+    terms: dict[int, list[int]] = {}
+    for node, observer in voters.items():
+        if node not in leaderless and _is_steady_follower(observer) and not observer.capabilities.names_leader:
+            terms.setdefault(_term(observer), []).append(observer.report.reported_ns)
+    for term, reported_ns in terms.items():
+        # Without heartbeats, they would have become candidates.
+        if len(reported_ns) >= evidence.quorum:
+            return Leadership(True, _find_earlier_leader(term, max(reported_ns), evidence), term or None)
+    stopped = [node for node, one in evidence.observers.items() if node in evidence.voters and is_reported_stopped(one)]
+    return Leadership(False if evidence.lacks_quorum_without(len(leaderless) + len(stopped)) else None)
+
+
+def is_reported_stopped(observer: ObserverState) -> bool:
+    """Return whether a connected server reports that its member is stopped."""
+    return observer.report.stopped is not None and observer.opened_ns is not None
+
+
+def find_elections(state: ClusterState, since_ns: int) -> list[LeadershipSpan]:
+    """Return the first span of each leader whose election was seen after `since_ns`, oldest first."""
+    return [span for span in state.leaderships if span.elected_ns == span.since_ns > since_ns]
+
+
+def _term(observer: ObserverState) -> int:
+    return observer.report.present_term or 0
+
+
+def _count_later(term: int, voters: Mapping[str, ObserverState]) -> int:
+    """Return how many voters are in a later term. They never follow the leader of this one again."""
+    return sum(_term(one) > term for one in voters.values()) if term else 0
+
+
+def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
+    """Return whether another member was leader in a later term. The old one may never learn that."""
+    last = next(reversed(evidence.state.leaderships), None)
+    if last is None or last.leader == node or not term < (last.term or 0) <= (evidence.state.term or 0):
+        return False
+    return evidence.has_majority(node) is not True and len(evidence.voters) > 1
+
+
+def _find_named_leader(evidence: Evidence) -> Leadership | None:
+    """Return the leader that followers name, unless it denies that or may be lost."""
+    found: Leadership | None = None
+    for node, observer in evidence.valid.items():
+        status = evidence.status(node)
+        if status is None or status.leader in (None, node) or status.term != observer.report.present_term:
+            continue
+        leader = status.leader or ""
+        is_later = found is None or (found.term or 0) < (status.term or 0)
+        is_possible = _may_lead(leader, status.term, status.at_ns, evidence) and _has_contact(leader, node, evidence)
+        if is_later and is_possible and not _is_replaced(leader, status.term or 0, evidence):
+            found = Leadership(True, leader, status.term)
+    return found
+
+
+def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
+    """Return whether a follower had contact with its leader later than the monitor, as far as it reports that.
+
+    It goes on naming a dead leader until its election timeout, which can be many seconds.
+    """
+    contact, observer = evidence.contacts(follower).get(leader), evidence.observers.get(leader)
+    if contact is None or leader in evidence.valid:
+        return True
+    last_ns = 0 if observer is None or evidence.measurements(leader) else observer.last_ns or 0
+    return contact.is_lost is False and (contact.contact_ns or 0) > last_ns + evidence.capabilities.status_period_ns
+
+
+def _find_earlier_leader(term: int, reported_ns: int, evidence: Evidence) -> str | None:
+    """Return the leader of a term by earlier reports, since a term has only one; None if it no longer leads.
+
+    reported_ns: when a follower last reported that the term continues
+    """
+    last = next(reversed(evidence.state.leaderships), None)
+    if last is None or last.term != term or last.leader in evidence.valid:
+        return None
+    return last.leader if _may_lead(last.leader, term, reported_ns, evidence) else None
+
+
+def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidence) -> bool:
+    """Return whether a member that does not report that it leads may do so, as others reported at `reported_ns`."""
+    if leader not in evidence.voters:
+        return False
+    observer = evidence.observers.get(leader)
+    if observer is None:
+        return True
+    if leader in evidence.valid:
+        has_denied = observer.report.has_role(Role.FOLLOWER) and _term(observer) >= (term or 0)
+        return observer.report.reported_ns < reported_ns and not (has_denied or _has_resigned(leader, term, evidence))
+    if is_reported_stopped(observer):
+        return False
+    # If the member stopped together with its server, the others notice that soon.
+    return not observer.is_refused or reported_ns > (observer.last_ns or 0) + evidence.capabilities.contact_timeout_ns
+
+
+def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:
+    """Return whether a member has led this term, and has had no leader since. Its followers learn that later."""
+    last, role = next(reversed(evidence.state.leaderships), None), evidence.valid[leader].report.role
+    if last is None or role is None or (last.leader, last.term) != (leader, term):
+        return False
+    return role.value is Role.CANDIDATE and role.at_ns > last.since_ns
+
+
+def _is_steady_follower(observer: ObserverState) -> bool:
+    """Return whether the member has been a follower in one term for longer than an election timeout."""
+    report = observer.report
+    since_ns = max(known.at_ns for known in (report.role, report.term) if known is not None)
+    return report.has_role(Role.FOLLOWER) and report.reported_ns - since_ns >= NS

@@ -1,0 +1,162 @@
+"""Who is a member? The lists of the members can differ, and one of them alone never drops a majority."""
+
+from collections.abc import Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import quorum_of
+from helios_desktop.core.cluster.health.role_spans import rename_role_spans
+from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
+from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange
+from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import ListedMember, Role
+from helios_desktop.core.model.timestamps import NS
+
+KEPT_CHANGES_NS: Final = 600 * NS
+"""How long a change is remembered, and a member that was dropped without a quorum is still shown."""
+_MAX_CHANGES: Final = 200
+_CHANGES: Final = ("added", "removed")
+
+Members = Mapping[str, ListedMember]
+
+
+def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
+    """Remember what happened to a member."""
+    return replace(state, changes=(*state.changes[1 - _MAX_CHANGES :], change))
+
+
+def forget_old_changes(state: ClusterState) -> ClusterState:
+    """Forget the changes that no rule needs any more."""
+    kept = tuple(
+        one
+        for one in state.changes
+        if state.now_ns - one.at_ns <= KEPT_CHANGES_NS or (one.kind == "dropped" and one.node in state.members)
+    )
+    return state if len(kept) == len(state.changes) else replace(state, changes=kept)
+
+
+def after_peer_change(state: ClusterState, change: PeerChange, observation: Observation) -> ClusterState:
+    """Apply a pushed membership change, unless it is known, or there would be too many members."""
+    kind, node, members = change.event_type.lower(), change.peer_id, state.members
+    if kind == "added" and node and node not in members and 0 < len(members) < MAX_MEMBERS:
+        members = {**members, node: ListedMember(node, change.peer_address or "")}
+    elif kind == "removed" and node in members:
+        members = {other: one for other, one in members.items() if other != node}
+    else:
+        return state
+    at_ns = observation.received_ns
+    return with_change(_with_members(state, members), MemberChange(kind, node, at_ns, at_ns))
+
+
+def after_member_list(
+    state: ClusterState, before: ObserverState, after: ObserverState
+) -> tuple[ClusterState, list[PeerChange]]:
+    """Apply the list of an observer. Returns the changes that no push has reported.
+
+    The leader's list replaces the known members. From others only a difference to their own last list counts, because
+    they may lag behind. A change also needs a difference in the observer's own list: a new leader that never knew a
+    member, because only its predecessor applied the change, has not removed it (wire.md §4).
+    """
+    listed, earlier = _listed(after), _listed(before) if before.node == after.node else None
+    if listed is None:
+        return state, []
+    is_leader = after.report.has_role(Role.LEADER) and (after.report.present_term or 0) >= (state.term or 0)
+    state = _with_details(state, listed, after, is_current=is_leader or (earlier is not None and earlier != listed))
+    names = {one.member_id: node for node, one in state.members.items() if one.member_id}
+    listed, known = _renamed(listed, names), state.members.keys()
+    earlier = None if earlier is None else _renamed(earlier, names)
+    if is_leader or not known:
+        added, removed = listed.keys() - known, known - listed.keys()
+    elif earlier is not None:
+        added, removed = listed.keys() - earlier.keys() - known, (earlier.keys() - listed.keys()) & known
+    else:
+        added, removed = set() if state.health.leader else listed.keys() - known, set()
+    # Another member may have applied a change a moment earlier.
+    fresh = {one.node for one in state.changes if state.now_ns - one.at_ns < after.valid_ns and one.kind in _CHANGES}
+    behind = {node for node in fresh if earlier is None or (node in earlier) == (node in listed)}
+    added, removed = added - behind, removed - behind
+    if is_leader and any(one.kind == "dropped" and one.node in listed for one in state.changes):
+        kept = (one for one in state.changes if one.kind != "dropped" or one.node not in listed)
+        state = replace(state, changes=tuple(kept))
+    if removed and _lead_themselves(state, removed, after):
+        removed = set()
+    if len(removed) > 1 and not added and not _is_agreed(state, listed):
+        state, removed = _drop(state, removed)
+    members = {node: one for node, one in state.members.items() if node not in removed}
+    members |= {node: listed[node] for node in added}
+    if not (added or removed) or len(members) > MAX_MEMBERS:
+        return state, []
+    state = _with_members(state, members)
+    if earlier is None:
+        return state, []  # the first list of an observer: nothing has changed
+    changes = [PeerChange(node, "added", listed[node].address or None) for node in sorted(added - earlier.keys())]
+    if after.capabilities.is_own_process or earlier != listed:
+        changes += [PeerChange(node, "removed") for node in sorted(removed) if is_leader or node in earlier]
+    for change in changes:
+        after_ns = before.report.reported_ns
+        state = with_change(state, MemberChange(change.event_type, change.peer_id, after_ns, state.now_ns))
+    return state, changes
+
+
+def _listed(observer: ObserverState) -> Members | None:
+    return None if observer.report.members is None else {one.id: one for one in observer.report.members.value}
+
+
+def _renamed(listed: Members, names: Mapping[str, str]) -> Members:
+    """Return a list with the present names, which its server may not know yet."""
+    return {names.get(one.member_id, node): one for node, one in listed.items()}
+
+
+def _with_members(state: ClusterState, members: Members) -> ClusterState:
+    return replace(state, members=dict(sorted(members.items())))
+
+
+def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
+    """Take new names, addresses and roles from a list. An etcd member gets its name when it first starts."""
+    names = {one.member_id: one for one in listed.values() if one.member_id}
+    members, changes, incidents, spans = {}, state.changes, state.open_incidents, state.role_spans
+    for node, known in state.members.items():
+        new = names.get(known.member_id) or listed.get(node) or known
+        if new.is_started < known.is_started or (not is_current and new.is_started == known.is_started):
+            new = replace(known, address=known.address or new.address)
+        is_learner = known.is_learner if new.is_learner is None else new.is_learner
+        role = observer.report.role
+        if node == observer.node and role is not None and role.value is not Role.UNKNOWN and not new.member_id:
+            is_learner = role.value is Role.LEARNER
+        members[new.id] = replace(new, address=new.address or known.address, is_learner=is_learner)
+        if new.id != node:
+            spans = rename_role_spans(spans, node, new.id)
+            changes = tuple(replace(one, node=new.id) if one.node == node else one for one in changes)
+            incidents = tuple(
+                replace(one, nodes=tuple(sorted({*one.nodes, new.id} - {node}))) if node in one.nodes else one
+                for one in incidents
+            )
+    if members == state.members:
+        return state
+    return replace(_with_members(state, members), changes=changes, open_incidents=incidents, role_spans=spans)
+
+
+def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:
+    """Return whether members that a list leaves out still have a leader among them: there are two clusters."""
+    leaders = (
+        one.node if one.report.has_role(Role.LEADER) else one.report.status and one.report.status.value.leader
+        for one in state.observers.values()
+        if one.node in removed and not one.is_stale and one is not lister
+    )
+    return any(leader in removed for leader in leaders)
+
+
+def _is_agreed(state: ClusterState, listed: Members) -> bool:
+    """Return whether a quorum of the known voters has this list."""
+    voters = {node for node, one in state.members.items() if not one.is_learner}
+    agreeing = {one.node for one in state.observers.values() if (_listed(one) or {}).keys() == listed.keys()}
+    return len(agreeing & voters) >= quorum_of(len(voters))
+
+
+def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]:
+    """Mark members as dropped. Returns those that have been for so long that they are removed."""
+    dropped_ns = {one.node: one.at_ns for one in state.changes if one.kind == "dropped"}
+    for node in sorted(nodes - dropped_ns.keys()):
+        state = with_change(state, MemberChange("dropped", node, state.now_ns, state.now_ns))
+    return state, {node for node in nodes if state.now_ns - dropped_ns.get(node, state.now_ns) > KEPT_CHANGES_NS}

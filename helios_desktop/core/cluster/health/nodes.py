@@ -1,0 +1,90 @@
+"""The last known figures of each member: indices, lag, latency and uptime."""
+
+from collections.abc import Mapping, Sequence
+from itertools import takewhile
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.state import NodeState, RoleSpan, observers_by_node
+from helios_desktop.core.model.health import LOST, MemberHealth
+from helios_desktop.core.model.messages import Stats
+from helios_desktop.core.model.report import MemberReport
+
+SAME_PERIOD_NS: Final = 500_000_000
+"""Statuses that arrive this close together describe the same moment."""
+_UPTIME_DUE_NS: Final = 20_000_000_000
+"""A gateway sends the uptime every 10 s, and a new connection begins that period again."""
+
+
+def collect_nodes(
+    evidence: Evidence, leader: str | None, members: Mapping[str, MemberHealth]
+) -> Mapping[str, NodeState]:
+    """Return the figures of each member. What did not change stays the same object."""
+    state, nodes = evidence.state, {}
+    observers = observers_by_node(state.observers.values())
+    of_leader = evidence.valid[leader].report if leader is not None and leader in evidence.valid else MemberReport()
+    for node, listed in state.members.items():
+        known, observer = state.nodes.get(node), observers.get(node)
+        found = NodeState(node, listed.address, listed.member_id)
+        if observer is not None:
+            report = observer.report
+            status = None if report.status is None else report.status.value
+            uptime = None if _may_have_restarted(report, state.role_spans.get(node, ())) else report.uptime
+            found = replace(
+                found,
+                term=report.present_term,
+                commit_index=None if status is None else status.commit_index,
+                last_applied=None if status is None else status.applied_index,
+                reported_ns=None if status is None else status.at_ns,
+                is_stale=observer.is_stale or report.stopped is not None,
+                uptime_ns=None if uptime is None else uptime.value.current_ns,
+                history=None if report.uptime_history is None else report.uptime_history.value,
+                snapshot=report.snapshot,
+            )
+        if node != leader and of_leader.status is not None:
+            lag, lag_ns = _lag(node, evidence, of_leader)
+            if lag is None and known is not None and not members[node].is_lost:
+                lag, lag_ns = known.lag, known.lag_ns
+            latency = _round_trips(node, of_leader)
+            latency_ns = None if latency is None or of_leader.latency is None else of_leader.latency.at_ns
+            found = replace(found, lag=lag, lag_ns=lag_ns, latency=latency, latency_ns=latency_ns)
+        nodes[node] = known if known is not None and known == found else found
+    return state.nodes if nodes == state.nodes else nodes
+
+
+def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool:
+    """Return whether the member was lost after its last uptime, or that is overdue and from an earlier connection."""
+    uptime, status = report.uptime, report.status
+    if uptime is None or status is None:
+        return False
+    later = takewhile(lambda one: one.since_ns >= uptime.at_ns, reversed(roles))
+    if any(one.reachability in LOST and one.since_ns < status.at_ns for one in later):
+        return True
+    return uptime.observation.epoch < status.observation.epoch and status.at_ns - uptime.at_ns > _UPTIME_DUE_NS
+
+
+def _lag(node: str, evidence: Evidence, of_leader: MemberReport) -> tuple[int | None, int | None]:
+    """Return how many committed entries the member is missing, and when that was reported.
+
+    It follows from the leader's match index, or from a status of the member that is not older than the leader's.
+    """
+    leader, own = evidence.status(of_leader.node or ""), evidence.status(node)
+    if leader is None or leader.commit_index is None:
+        return None, None
+    if node in leader.match_indices:
+        return max(0, leader.commit_index - leader.match_indices[node]), leader.at_ns
+    index = None if own is None else own.commit_index if own.applied_index is None else own.applied_index
+    if own is None or index is None or leader.at_ns - own.at_ns > SAME_PERIOD_NS:
+        return None, None
+    return max(0, leader.commit_index - index), max(own.at_ns, leader.at_ns)
+
+
+def _round_trips(node: str, of_leader: MemberReport) -> Stats | None:
+    latency, role = of_leader.latency, of_leader.role
+    if latency is None or role is None or latency.at_ns < role.at_ns:
+        return None  # from before it became leader
+    measured = (latency.value.peers or {}).get(node)
+    found = () if measured is None else (measured.append_entries, measured.aggregated)
+    return next((stats for stats in found if stats is not None and stats.count), None)

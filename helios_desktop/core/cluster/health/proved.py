@@ -1,0 +1,113 @@
+"""Who leads, who takes part, and whether writes are stopped, if the source has hindsight.
+
+Such a source reports each change at its true time, and has itself proved losses and outages. So nothing is inferred
+here from reports that are late or missing.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership
+from helios_desktop.core.cluster.health.writes import WriteVerdict
+from helios_desktop.core.cluster.state import MAX_SPANS, LeadershipSpan
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health, MemberHealth, Reachability, Reason, Writes
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.report import ProvedCondition, Role
+
+_MAX_OVERLAPPING: Final = 100
+"""An alarm can refuse writes for the time of many elections."""
+
+
+def look_back(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:
+    """Return the answers of `leader.py`, `reachability.py` and `writes.py`."""
+    conditions = [one for found in evidence.conditions.values() for one in found]
+    losses = {node: one for one in conditions if one.is_lost for node in one.nodes}
+    outages = [one.outage for one in conditions if one.outage is not None]
+    leadership = _find_leadership(evidence, losses, next((one for one in outages if one.is_leaderless), None))
+    members = {}
+    for node, listed in evidence.state.members.items():
+        member = _assess(node, evidence, leadership, losses.get(node))
+        members[node] = replace(member, role=Role.LEARNER) if listed.is_learner else member
+    stops = [one.outage for one in conditions if one.outage and one.outage.is_proved and one.severity > Severity.NOTICE]
+    verdict = WriteVerdict(text="The logs do not show whether writes work.")
+    if any(one.is_refused for one in stops):
+        verdict = WriteVerdict(Writes.STOPPED, "Writes are refused.", is_refused=True)
+    elif stops and leadership.leader is None:
+        verdict = WriteVerdict(Writes.STOPPED, "Writes are stopped.")
+    return leadership, members, verdict
+
+
+def _find_leadership(evidence: Evidence, losses: Mapping[str, ProvedCondition], outage: Outage | None) -> Leadership:
+    """Return the latest leader that a member names, unless it is lost or knows that it no longer leads."""
+    if outage is not None and (outage.ended_ns is None or evidence.now_ns < outage.lasted_ns):
+        return Leadership(False if outage.is_proved else None)
+    # What was said before an outage is about the leader that was lost.
+    since_ns = 0 if outage is None else outage.began_ns[1]
+    last = next(reversed(evidence.state.leaderships), LeadershipSpan("", 0, 0))
+    named = [
+        (status.term or 0, status.leader)
+        for node in evidence.valid.keys() - losses.keys()
+        if (status := evidence.status(node)) and status.leader and status.at_ns >= since_ns
+        # A member can miss an election. Only a later line shows that the term fell.
+        if (status.term or 0) >= (last.term or 0) or status.at_ns > last.since_ns
+    ]
+    term, leader = max(named, default=(0, ""))
+    own = evidence.status(leader)
+    has_denied = own is not None and own.role is not Role.LEADER and (own.term is None or own.term > term)
+    # By a clock that is a little off, followers can name a leader before it has won.
+    has_stepped_down = own is not None and own.role is not Role.LEADER and own.term == term == last.term
+    if leader not in evidence.state.members or leader in losses or has_denied or has_stepped_down:
+        return Leadership()
+    return Leadership(True, leader, term or None)
+
+
+def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedCondition | None) -> MemberHealth:
+    status = evidence.status(node)
+    role: Role = Role.UNKNOWN if status is None or status.role is Role.LEADER else status.role
+    if loss is not None:
+        reason = Reason(f"{node} is not taking part in Raft.", Health.DEGRADED, node, next(iter(loss.evidence), None))
+        if loss.cause == "partitioned":
+            return MemberHealth(node, role, Reachability.PARTITIONED, reason, loss.since_ns)
+        return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, loss.since_ns)
+    reachability, level = Reachability.UNKNOWN, Health.UNKNOWN
+    if node == leadership.leader:
+        role, text = Role.LEADER, f"is leader in term {leadership.term}"
+        reachability, level = Reachability.REACHABLE, Health.HEALTHY
+    elif status is None:
+        text = "has no log for this time"
+    elif status.leader and (status.leader, status.term) == (leadership.leader, leadership.term):
+        text, reachability, level = f"follows {status.leader}", Reachability.REACHABLE, Health.HEALTHY
+    elif status.role is Role.UNKNOWN:
+        text = "has not logged its role"
+    else:
+        text = "has no leader" if status.leader is None else "has not logged a leader change yet"
+    shown_by = None if status is None else evidence.valid[node].report.last_report
+    return MemberHealth(node, role, reachability, Reason(f"{node} {text}.", level, node, shown_by))
+
+
+def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
+    """Return `ClusterState.outages`. One that lasts has no end yet, although the source knows it."""
+    known, now_ns = evidence.state.outages, evidence.now_ns
+    present = {outage_key(one): one for one in _present_outages(evidence)}
+    if not present and all(one.ended_ns is not None for one in known[-_MAX_OVERLAPPING:]):
+        return known
+    updated = {outage_key(one): one for one in known[-_MAX_OVERLAPPING:]}
+    for key, one in present.items():
+        is_over = one.ended_ns is not None and one.ended_ns <= now_ns
+        lasted_ns = now_ns if one.ended_ns is None else min(one.lasted_ns, now_ns)
+        updated[key] = one if is_over else replace(one, lasted_ns=lasted_ns, ended_ns=None)
+    return (*known[:-_MAX_OVERLAPPING], *updated.values())[-MAX_SPANS:]
+
+
+def _present_outages(evidence: Evidence) -> Iterator[Outage]:
+    for conditions in evidence.conditions.values():
+        yield from (one.outage for one in conditions if one.outage is not None)
+
+
+def outage_key(outage: Outage) -> tuple[object, ...]:
+    """Return what stays the same while an outage lasts."""
+    return outage.began_ns, outage.is_refused

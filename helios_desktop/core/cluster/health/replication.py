@@ -1,0 +1,130 @@
+"""The replication links from the leader to the other members, as the view shows them."""
+
+from enum import StrEnum
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.cluster.state import ClusterState, NodeState, observers_by_node
+from helios_desktop.core.model.health import MemberHealth, Reachability
+from helios_desktop.core.model.messages import Stats
+from helios_desktop.core.model.report import Role
+
+HIGH_LAG: Final = 1_000
+"""A lag of fewer entries is not worth mentioning."""
+IN_FLIGHT_LAG: Final = 10
+"""A member that is only this many entries behind has caught up: they are being sent."""
+SLOW_MS: Final = 100.0
+"""The heartbeat period of a Helios cluster. A round trip that takes longer delays the next one."""
+
+
+class LinkHealth(StrEnum):
+    """How well entries are replicated over a link."""
+
+    HEALTHY = "healthy"
+    DEGRADED = "degraded"
+    BROKEN = "broken"
+    UNKNOWN = "unknown"
+
+
+class Link(Struct, frozen=True, gc=False):
+    """The replication from the leader `source` to `target`.
+
+    reason:   why the link is not healthy, as a phrase; "" if it is
+    lag:      committed entries that the target is missing; lag_ns: when that was reported
+    latency:  round trips from the source; latency_ns: when they were reported
+    index:    how far the target's log is known to match; index_ns: when that was reported
+    reachability_ns: when it was reported whether the target responds
+    """
+
+    source: str
+    target: str
+    health: LinkHealth
+    reason: str = ""
+    lag: int | None = None
+    lag_ns: int | None = None
+    latency: Stats | None = None
+    latency_ns: int | None = None
+    index: int | None = None
+    index_ns: int | None = None
+    reachability_ns: int | None = None
+
+    @property
+    def latency_ms(self) -> float | None:
+        """The median round trip; the mean if the median is unknown."""
+        return _typical_ms(self.latency)
+
+    @property
+    def reported_ns(self) -> int | None:
+        """The time of the latest report."""
+        times_ns = (self.lag_ns, self.latency_ns, self.index_ns, self.reachability_ns)
+        return max((at_ns for at_ns in times_ns if at_ns is not None), default=None)
+
+
+def find_links(state: ClusterState) -> tuple[Link, ...]:
+    """Return the links from the leader to all other members, sorted by target; none if no leader is known."""
+    leader = state.health.leader
+    if leader is None:
+        return ()
+    observer = observers_by_node(state.observers.values(), connected_only=True).get(leader)
+    status = None if observer is None or observer.is_stale else observer.report.status
+    links = []
+    for target, member in sorted(state.health.members.items()):
+        if target == leader:
+            continue
+        node = state.nodes[target]
+        index, index_ns = node.commit_index, node.reported_ns
+        if status is not None and target in status.value.match_indices:
+            index, index_ns = status.value.match_indices[target], status.at_ns
+        health, reason = _link_health(member, node)
+        links.append(
+            Link(
+                leader,
+                target,
+                health,
+                reason,
+                lag=node.lag,
+                lag_ns=node.lag_ns,
+                latency=node.latency,
+                latency_ns=node.latency_ns,
+                index=index,
+                index_ns=index_ns,
+                reachability_ns=None if member.reason is None else member.reason.at_ns,
+            )
+        )
+    return tuple(links)
+
+
+def commit_latency_ms(state: ClusterState) -> float | None:
+    """Return the median round trip that a write waits for: that to the slowest follower of the fastest majority.
+
+    None if too few followers have one.
+    """
+    health = state.health
+    latencies = sorted(
+        link.latency_ms
+        for link in find_links(state)
+        if link.health in (LinkHealth.HEALTHY, LinkHealth.DEGRADED)
+        and link.latency_ms is not None
+        and health.members[link.target].role is not Role.LEARNER
+    )
+    needed = 0 if health.votes is None else health.votes.quorum - 1
+    return latencies[needed - 1] if 0 < needed <= len(latencies) else None
+
+
+def _link_health(member: MemberHealth, node: NodeState) -> tuple[LinkHealth, str]:
+    if member.is_lost:
+        return LinkHealth.BROKEN, member.reachability.value
+    if member.reachability is Reachability.UNKNOWN:
+        return LinkHealth.UNKNOWN, "not reported"
+    if (node.lag or 0) >= HIGH_LAG:
+        return LinkHealth.DEGRADED, "lagging"
+    if (_typical_ms(node.latency) or 0) >= SLOW_MS:
+        return LinkHealth.DEGRADED, "slow"
+    return LinkHealth.HEALTHY, ""
+
+
+def _typical_ms(latency: Stats | None) -> float | None:
+    if latency is None:
+        return None
+    return latency.avg_value_ms if latency.p50_value_ms is None else latency.p50_value_ms

@@ -1,0 +1,85 @@
+"""Notes each change of a member's role, term or reachability in the state, as a `RoleSpan`."""
+
+from collections.abc import Mapping
+from itertools import takewhile
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import ClusterState, NodeState, RoleSpan
+from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+
+MAX_ROLE_SPANS: Final = 500
+"""The maximum number of spans that are kept per node."""
+MAX_REMOVED: Final = 32
+"""The maximum number of removed nodes whose role history is kept. The one removed first is dropped first."""
+_CONFIRMED_WITHIN_NS: Final = 15 * NS
+"""If a member was unknown for longer, it may have worked meanwhile without the monitor seeing it."""
+
+Spans = tuple[RoleSpan, ...]
+
+
+def update_role_spans(
+    spans: Mapping[str, Spans], health: ClusterHealth, nodes: Mapping[str, NodeState], now_ns: int
+) -> Mapping[str, Spans]:
+    """Begin a new span for each member whose role, term or reachability changed, and end those of removed members.
+
+    Returns `spans` itself if nothing changed.
+    """
+    updated = dict(spans)
+    for name, member in health.members.items():
+        term = _present_term(member, nodes.get(name), health)
+        own = _with_earlier_loss(spans.get(name, ()), member, now_ns)
+        updated[name] = _begin_span(own, RoleSpan(member.role, term, now_ns, member.reachability))
+    for name in spans.keys() - health.members.keys():
+        updated[name] = _begin_span(spans[name], RoleSpan(None, None, now_ns))
+    gone = sorted((own[-1].since_ns, name) for name, own in updated.items() if own[-1].role is None)
+    for _since_ns, name in gone[:-MAX_REMOVED]:
+        del updated[name]
+    return spans if updated == spans else updated
+
+
+def _with_earlier_loss(spans: Spans, member: MemberHealth, now_ns: int) -> Spans:
+    """Return the spans of a member, in which the seconds that it took to confirm its loss count as lost."""
+    if not member.is_lost or member.since_ns is None or not spans or spans[-1].reachability in LOST:
+        return spans
+    since_ns, first = max(member.since_ns, now_ns - _CONFIRMED_WITHIN_NS), len(spans)
+    while first > 1 and (span := spans[first - 1]).since_ns >= since_ns:
+        if span.role is None or span.reachability is not Reachability.UNKNOWN:
+            break
+        first -= 1
+    return (*spans[:first], *(replace(span, reachability=member.reachability) for span in spans[first:]))
+
+
+def rename_role_spans(spans: Mapping[str, Spans], old: str, new: str) -> Mapping[str, Spans]:
+    """Move the spans of a member to its new name, after those of a removed member that had this name."""
+    if old not in spans:
+        return spans
+    earlier = (span for span in spans.get(new, ()) if span.since_ns < spans[old][0].since_ns)
+    others = {name: own for name, own in spans.items() if name != old}
+    return others | {new: (*earlier, *spans[old])[-MAX_ROLE_SPANS:]}
+
+
+def _present_term(member: MemberHealth, node: NodeState | None, health: ClusterHealth) -> int | None:
+    if member.role is Role.UNKNOWN:
+        return None
+    if member.role is not Role.LEADER and node is not None and not node.is_stale:
+        return node.term
+    return health.term if member.reachability is Reachability.REACHABLE or member.role is Role.LEADER else None
+
+
+def _begin_span(spans: Spans, span: RoleSpan) -> Spans:
+    if spans and replace(span, since_ns=spans[-1].since_ns) == spans[-1]:
+        return spans
+    # A later change at the same time replaces the earlier one, so that no span is empty.
+    if spans and spans[-1].since_ns >= span.since_ns:
+        return _begin_span(spans[:-1], replace(span, since_ns=spans[-1].since_ns))
+    return (*spans, span)[-MAX_ROLE_SPANS:]
+
+
+def member_since_ns(state: ClusterState, node: str) -> int:
+    """Return since when `node` has been a member without a break; 0 if it is not a member."""
+    latest = takewhile(lambda span: span.role is not None, reversed(state.role_spans.get(node, ())))
+    return min((span.since_ns for span in latest), default=0)

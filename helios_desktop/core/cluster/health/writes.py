@@ -1,0 +1,480 @@
+"""Do writes work? This is the only place that decides it, and that measures how long they did not.
+
+Having a leader does not prove that they work, and neither does a rising commit index of etcd, which also counts
+entries that are refused. The evidence is `MemberStatus.progress`, and what waits on each member.
+"""
+
+from collections.abc import Mapping, Sequence
+from itertools import pairwise, takewhile
+from statistics import fmean, median_low
+from types import MappingProxyType
+from typing import Final
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
+from helios_desktop.core.cluster.health.round_trips import (
+    Interval,
+    failed_share,
+    find_intervals,
+    lossy_intervals,
+    slow_intervals,
+)
+from helios_desktop.core.cluster.state import MAX_SPANS, ObserverState, Rise, WriteHistory
+from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.health import MemberHealth, Writes
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.report import MemberStatus, Role, Sourced
+from helios_desktop.core.model.timestamps import NS
+
+_JITTER_NS: Final = NS // 5
+_BLOCKED_NS: Final = 2 * NS
+"""A member that has been without a leader or without progress for this long is blocked."""
+_STOPPED_NS: Final = 3 * NS
+_MAX_GAP_NS: Final = 30 * NS
+"""A cluster with fewer writes is idle between them."""
+_BUSY_GAP_NS: Final = 8 * NS // 5
+_SUSPICIOUS_NS: Final = 600 * NS
+"""For this long after regular writes have ceased, a cluster is not called idle without proof that nothing waits."""
+_KEPT_RISES: Final = 9
+_WARM_UP_NS: Final = 6 * NS
+"""Within this time, a member that has metrics has reported them twice."""
+_REQUEST_TIMEOUT_NS: Final = 8 * NS
+_MIN_BACKLOG: Final = 5
+"""Fewer entries are only in flight."""
+_MIN_WAITING: Final = 3
+_MOSTLY: Final = 0.5
+_SLOW_WAIT_S: Final = 0.5
+BEYOND_DISTANCE_MS: Final = 500
+"""No distance explains such a round trip. etcd's documentation gives 400 ms for the longest way around the world."""
+SLOW_SYNC_MS: Final = 250.0
+STARVED_MS: Final = 125.0
+
+
+class WriteVerdict(Struct, frozen=True, gc=False):
+    """Whether writes work, and why not.
+
+    blocked:         the members that can apply no write, each with a phrase such as `has no leader`
+    is_blocked_here: all members that respond are blocked, but the others could form a quorum
+    troubled:        the members that take part, but whose clients' writes wait or fail
+    is_refused:      they are stopped because an alarm refuses them
+    """
+
+    writes: Writes = Writes.UNKNOWN
+    text: str = "It is unknown whether writes work."
+    blocked: Mapping[str, str] = MappingProxyType({})
+    is_blocked_here: bool = False
+    troubled: tuple[str, ...] = ()
+    is_refused: bool = False
+
+
+def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHistory:
+    """Apply the observer's new status."""
+    known, statuses = observer.report.status, observer.report.statuses
+    progress = None if known is None else known.value.progress
+    if known is None or progress is None or (history.highest is not None and progress <= history.highest.value):
+        return history
+    status, highest = known.value, Sourced(progress, known.observation)
+    before = statuses[-2] if len(statuses) > 1 else None
+    if history.highest is None or before is None or observer.is_catching_up or observer.steady_ns == known.at_ns:
+        return replace(history, highest=highest, since_ns=known.at_ns)  # it is unknown when these were written
+    rise, rises = Rise(status.term or 0, before.after_ns, status.at_ns), history.rises
+    is_same_poll = rises and rise.at_ns - rises[-1].at_ns < observer.capabilities.status_period_ns // 4
+    if is_same_poll and rises[-1].term == rise.term:
+        return replace(history, highest=highest)
+    return replace(history, highest=highest, rises=(*rises[1 - _KEPT_RISES :], rise))
+
+
+# --- One member -------------------------------------------------------------------------------------------------------
+
+
+def _statuses(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
+    return evidence.valid[node].report.statuses if evidence.status(node) is not None else ()
+
+
+def _standing(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
+    """Return the last statuses in which a field has its present value, newest first."""
+    return list(takewhile(lambda one: getattr(one, field) == getattr(statuses[-1], field), reversed(statuses)))
+
+
+def _span_ns(statuses: Sequence[MemberStatus]) -> int:
+    return abs(statuses[0].at_ns - statuses[-1].at_ns) + _JITTER_NS if statuses else 0
+
+
+def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
+    applied = (statuses[-1].applied_index or 0) - (statuses[0].applied_index or 0) if statuses else 0
+    return applied * NS / max(NS, _span_ns(statuses))
+
+
+def is_behind(evidence: Evidence, node: str) -> bool:
+    """Return whether committed entries wait to be applied: 0.15 s of work in three statuses, or one for a second."""
+    last = _statuses(evidence, node)[-3:]
+    if len(last) < 3:
+        return False
+    has_waited = all((after.applied_index or 0) < (before.commit_index or 0) for before, after in pairwise(last))
+    work_s = 0.05 if evidence.state.health.writes is Writes.SLOW else 0.15  # so that it does not flicker
+    backlog = max(_MIN_BACKLOG, work_s * _applied_per_s(last))
+    return last[-1].applied_index is not None and (has_waited or all(one.unapplied >= backlog for one in last))
+
+
+def is_starved(evidence: Evidence, node: str) -> bool:
+    """Return whether its status and its metrics are both slow. A slow disk or an overload delays only one of them.
+
+    A monitor that is busy itself gets all responses late, so a small delay only counts beyond that of the others.
+    """
+    delays_ms = _delays_ms(evidence, node)
+    if delays_ms is None or min(delays_ms) < STARVED_MS:
+        return False
+    others = [max(found) for other in evidence.valid if other != node and (found := _delays_ms(evidence, other))]
+    return min(delays_ms) >= STARVED_MS + min([STARVED_MS, *others])
+
+
+def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
+    """Return how late its last statuses and its last metrics typically were; None if there are too few."""
+    # More than half of the statuses must be late, because every second one competes with a request for metrics.
+    statuses = [one.delay_ms for one in _statuses(evidence, node)[-6:] if one.delay_ms is not None]
+    measurements = [one.delay_ms for one in evidence.measurements(node)[-3:]]
+    return (median_low(statuses), median_low(measurements)) if len(statuses) == 6 and len(measurements) == 3 else None
+
+
+def has_slow_syncs(evidence: Evidence, node: str) -> bool:
+    """Return whether its last syncs to the disk took so long that each write waits."""
+    found = [one.sync_ms for one in evidence.measurements(node)[-2:] if one.sync_ms is not None]
+    return bool(found) and found[-1] >= SLOW_SYNC_MS
+
+
+def piles_up(evidence: Evidence, node: str) -> bool:
+    """Return whether the writes of its clients that wait need over a second, and do not get fewer."""
+    pending = [one.pending for one in evidence.measurements(node)[-2:]]
+    backlog = max(_MIN_BACKLOG, _applied_per_s(_statuses(evidence, node)[-3:]))
+    return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
+
+
+def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
+    """Return how long writes wait on average (Little's law); 0 unless several waited three times in a row."""
+    counts = [[one.pending for one in evidence.measurements(node)[-3:]] for node in nodes]
+    totals = [sum(at_once) for at_once in zip(*(one for one in counts if len(one) == 3), strict=True)]
+    per_s = max((_applied_per_s(_statuses(evidence, node)) for node in nodes), default=0)
+    return fmean(totals) / per_s if totals and min(totals) >= _MIN_WAITING and per_s else 0
+
+
+def slow_wait_s(evidence: Evidence) -> float:
+    """Return from which wait on writes are slow. One through a follower needs two of the usual round trips anyway."""
+    known = (one.value for observer in evidence.valid.values() for one in observer.report.round_trips.values())
+    # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
+    watched_ns = evidence.state.writes.since_ns + evidence.paced(2 * _WARM_UP_NS)
+    delays = [one for one in evidence.state.open_incidents if one.cause in ("slow_network", "slow_link")]
+    delayed_ns = min((one.since_ns for one in delays if one.since_ns > watched_ns), default=evidence.now_ns)
+    usual_ms = (min(one.ms, one.usual_ms) for one in known if one.first_ns <= delayed_ns)
+    return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
+
+
+def _twice(evidence: Evidence, node: str, field: str) -> bool:
+    last = evidence.measurements(node)[-2:]
+    return len(last) == 2 and all(getattr(one, field) for one in last)
+
+
+def _keeps_failing(evidence: Evidence, node: str) -> bool:
+    """Return whether writes fail, and not only the last ones from before a repair."""
+    last = evidence.measurements(node)[-2:]
+    # One fewer can be chance, unless it was the last one.
+    return _twice(evidence, node, "failed") and last[1].pending >= last[0].pending - bool(last[1].pending)
+
+
+def _why_blocked(evidence: Evidence, node: str) -> str:
+    """Return why the member can apply no write, as a phrase; "" if nothing shows that."""
+    observer, statuses = evidence.observers[node], _statuses(evidence, node)
+    blocked_ns = evidence.paced(_BLOCKED_NS)
+    if is_reported_stopped(observer):
+        return "is stopped"
+    measurements = evidence.measurements(node)
+    if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
+        return "does not answer requests"
+    if evidence.has_no_leader(node):
+        # Waiting is only useful if the end of a normal election would be reported meanwhile.
+        can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
+        since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
+        return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
+    if _is_stuck_leader(evidence, node):
+        return "commits nothing, although writes are pending"
+    standing = _standing(statuses, "applied_index")
+    if _span_ns(standing) < blocked_ns:
+        return ""
+    if (standing[0].unapplied and standing[1].unapplied) or _twice(evidence, node, "pending"):
+        return "applies nothing, although writes are pending"
+    if standing[0].role is Role.LEADER:
+        return "has no majority" if evidence.has_majority(node) is False else ""
+    leader = standing[0].leader or ""
+    contact = evidence.contacts(node).get(leader)
+    return "gets nothing from its leader" if (contact and contact.is_lost) or evidence.has_no_leader(leader) else ""
+
+
+def _is_stuck_leader(evidence: Evidence, node: str) -> bool:
+    """Return whether the member leads, and its commit index stands although it has entries to commit."""
+    standing = _standing(_statuses(evidence, node), "commit_index")
+    if not standing or standing[0].role is not Role.LEADER or standing[0].commit_index is None:
+        return False
+    commit_index = standing[0].commit_index
+    # After a snapshot, the log of a Go gateway's node begins at 1 again. It commits nothing until the log has caught up
+    # with the old commit index (wire.md §9).
+    if standing[0].log_end is not None and standing[0].log_end < commit_index:
+        return True
+    waiting = list(takewhile(lambda one: (one.log_end or 0) > commit_index, standing))
+    return _span_ns(standing if _twice(evidence, node, "pending") else waiting) >= evidence.paced(_STOPPED_NS)
+
+
+def _has_waiting(evidence: Evidence, node: str) -> bool:
+    measurements, last = evidence.measurements(node), _statuses(evidence, node)[-2:]
+    is_waiting = len(last) == 2 and all(one.unapplied for one in last)
+    return is_waiting or (bool(measurements) and bool(measurements[-1].pending or measurements[-1].failed))
+
+
+# --- The cluster ------------------------------------------------------------------------------------------------------
+
+
+def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[str, MemberHealth]) -> WriteVerdict:
+    """Return the first verdict that the evidence proves."""
+    blocked = {node: why for node in evidence.observers if (why := _why_blocked(evidence, node))}
+    history, period_ns = evidence.state.writes, evidence.capabilities.status_period_ns
+    quiet_ns = evidence.now_ns - (history.rises[-1].at_ns if history.rises else 0)
+    stopped = _judge_stopped(evidence, leadership, blocked, is_quiet=quiet_ns > evidence.paced(_STOPPED_NS))
+    if stopped is not None:
+        return stopped
+    unknown = WriteVerdict(blocked=blocked)
+    if leadership.exists is False or not evidence.valid or _is_history_outdated(evidence, blocked):
+        return unknown
+    if quiet_ns <= _MAX_GAP_NS and _ended_with_leader(evidence, leadership.leader or ""):
+        return unknown
+    if _is_warming_up(evidence):
+        return replace(unknown, text="The next reports will show whether writes work.")
+    active = [node for node in evidence.valid if not members[node].is_lost and not evidence.has_no_leader(node)]
+    claimants = [node for node, one in evidence.valid.items() if one.report.has_role(Role.LEADER)]
+    leaders = [leadership.leader] if leadership.leader else claimants
+    is_led = leadership.exists and all(evidence.has_majority(node) is not False for node in leaders)
+    is_calm = is_led and not blocked.keys() & active
+    if quiet_ns <= period_ns * bool(is_led) + evidence.paced(2 * NS):
+        troubled = _find_troubled(evidence, leadership, [node for node in active if node in evidence.voters], blocked)
+        if not troubled and leadership.leader and _is_majority_late(evidence, leadership.leader, members):
+            troubled = (leadership.leader,)
+        if troubled:
+            return WriteVerdict(Writes.SLOW, "Writes are slow.", blocked, troubled=troubled)
+        return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
+    has_just_connected = all(len(_statuses(evidence, node)) < 2 for node in active)
+    if not is_calm or not active or (has_just_connected and evidence.capabilities.is_own_process):
+        return unknown
+    # A cluster with a write every few seconds must not flicker, so this waits for three of its usual pauses.
+    gaps_ns = [after.at_ns - before.at_ns for before, after in pairwise(history.rises)]
+    usual_ns = max((gap_ns for gap_ns in gaps_ns if gap_ns <= _MAX_GAP_NS and len(gaps_ns) > 2), default=0)
+    if any(_has_waiting(evidence, node) for node in active):
+        return unknown
+    if quiet_ns <= min(3 * usual_ns, _MAX_GAP_NS):
+        return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
+    is_unmeasured = evidence.capabilities.is_own_process and not any(map(evidence.measurements, active))
+    if is_unmeasured and len(history.rises) == _KEPT_RISES and usual_ns and quiet_ns <= _SUSPICIOUS_NS:
+        text = f"No writes for {age_text(quiet_ns)}. Without metrics, it is unknown whether any are pending."
+        return WriteVerdict(Writes.UNKNOWN, text, blocked)
+    seen_ns = min(quiet_ns, evidence.now_ns - history.since_ns)
+    is_long = history.highest is not None and seen_ns > period_ns + evidence.paced(2 * NS)
+    return WriteVerdict(
+        Writes.IDLE, f"No writes for {age_text(seen_ns)}." if is_long else "No writes seen yet.", blocked
+    )
+
+
+def _judge_stopped(
+    evidence: Evidence, leadership: Leadership, blocked: Mapping[str, str], *, is_quiet: bool
+) -> WriteVerdict | None:
+    stopped = WriteVerdict(Writes.STOPPED, "Writes are stopped.", blocked)
+    latest = max(filter(None, map(evidence.status, evidence.valid)), key=lambda one: one.at_ns, default=None)
+    if latest is not None and latest.alarms:
+        return replace(stopped, text="Writes are refused.", is_refused=True)
+    leader = leadership.leader or ""
+    if leadership.gets_no_responses or (_is_stuck_leader(evidence, leader) and evidence.has_majority(leader)):
+        return stopped
+    is_proved = evidence.lacks_quorum_without(len(blocked.keys() & evidence.voters))
+    claimants = (node for node, one in evidence.valid.items() if one.report.has_role(Role.LEADER))
+    is_cut_off = any(evidence.has_majority(node, evidence.cut_off_ns) is False for node in claimants)
+    if (is_proved or is_cut_off) and leadership.exists is False:
+        return stopped
+    responding = {node for node in evidence.voters if node in evidence.valid or evidence.measurements(node)}
+    if not is_quiet or not responding or not responding <= blocked.keys():
+        return None
+    if is_proved or evidence.is_connecting():
+        return stopped if is_proved else None
+    text = "Writes are stopped, unless the other members have a quorum."
+    return WriteVerdict(Writes.UNKNOWN, text, blocked, is_blocked_here=True)
+
+
+def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool:
+    """Return whether the last writes say nothing about the present: a stall came after them, or their index is gone."""
+    history, outages = evidence.state.writes, evidence.state.outages
+    last = outages[-1] if outages and outages[-1].ended_ns is None else None
+    if last is not None and not (history.rises and history.rises[-1].at_ns > last.began_ns[1]):
+        is_recent = not last.is_leaderless and evidence.now_ns - last.lasted_ns <= evidence.cut_off_ns
+        if is_recent or any(
+            evidence.valid[node].report.has_role(Role.LEADER) for node in evidence.valid.keys() & blocked
+        ):
+            return True
+    highest, statuses = history.highest, list(filter(None, map(evidence.status, evidence.valid)))
+    if highest is None or not statuses:
+        return False
+    return all(one.after_ns > highest.at_ns and 0 < (one.progress or 0) < highest.value for one in statuses)
+
+
+def _ended_with_leader(evidence: Evidence, leader: str) -> bool:
+    """Return whether the leader's status is overdue, and no write is known to have come after its last one."""
+    observer = evidence.observers.get(leader)
+    if observer is None or observer.last_status_ns is None or leader in evidence.valid:
+        return False
+    due_ns = observer.last_status_ns + observer.capabilities.status_period_ns
+    return all(rise.after_ns < due_ns for rise in evidence.state.writes.rises)
+
+
+def _is_warming_up(evidence: Evidence) -> bool:
+    """Return whether the monitor has just connected, and what waits on the members is not known yet."""
+    if not evidence.capabilities.is_own_process:
+        return False
+    # A member that is connected next would begin the wait again, after a moment of "Healthy".
+    if all(len(evidence.measurements(node)) > 1 for node in evidence.valid) and not evidence.is_connecting():
+        return False
+    return evidence.now_ns - min(one.steady_ns or 0 for one in evidence.valid.values()) < evidence.paced(_WARM_UP_NS)
+
+
+def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, MemberHealth]) -> bool:
+    """Return whether each write has to wait for a follower whose responses are slow or mostly missing."""
+
+    def is_late(intervals: Sequence[Interval]) -> bool:
+        is_slow = min((one.slow_ms for one in slow_intervals(intervals)), default=0) >= SLOW_SYNC_MS
+        return is_slow or failed_share(lossy_intervals(intervals)) >= _MOSTLY
+
+    links = find_intervals(evidence, leader, members)
+    late = sum(is_late(intervals) for peer, intervals in links.items() if peer in evidence.voters)
+    return bool(late) and evidence.lacks_quorum_without(late + sum(members[node].is_lost for node in evidence.voters))
+
+
+def _find_troubled(
+    evidence: Evidence, leadership: Leadership, active: Sequence[str], blocked: Mapping[str, str]
+) -> tuple[str, ...]:
+    if leadership.leader is not None and is_starved(evidence, leadership.leader):
+        return (leadership.leader,)
+    free = [node for node in active if node not in blocked] or active
+    if free and all(is_behind(evidence, node) or has_slow_syncs(evidence, node) for node in free):
+        return tuple(free)
+    outages = evidence.state.outages
+    if outages and evidence.now_ns - (outages[-1].ended_ns or evidence.now_ns) < evidence.paced(_REQUEST_TIMEOUT_NS):
+        return ()  # what fails now was sent during the outage
+    found = tuple(node for node in active if piles_up(evidence, node) or _keeps_failing(evidence, node))
+    if found or waiting_s(evidence, active) < slow_wait_s(evidence):
+        return found
+    # Writes that wait on one member until they time out raise the average, but say nothing about the other members.
+    failing = tuple(node for node in active if _twice(evidence, node, "failed"))
+    others = [node for node in active if node not in failing]
+    is_local = failing and not any(one.pending for node in others for one in evidence.measurements(node)[-2:])
+    return failing if is_local else tuple(active)
+
+
+# --- Time without writes ----------------------------------------------------------------------------------------------
+
+
+def update_outages(
+    evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool
+) -> tuple[Outage, ...]:
+    """Begin, extend or end an outage. `is_elected`: an election has just ended, so there was one, however short."""
+    outages = evidence.state.outages
+    is_down = verdict.writes is Writes.STOPPED or verdict.is_blocked_here or leadership.exists is False
+    is_leaderless = is_elected or (
+        is_down and not leadership.exists and any(map(evidence.has_no_leader, evidence.valid))
+    )
+    if outages and outages[-1].ended_ns is None:
+        outages, outage = outages[:-1], outages[-1]
+    elif is_down or is_elected:
+        outage = _begin_outage(evidence, is_leaderless=is_leaderless)
+    else:
+        return outages
+    if is_down:
+        statuses = filter(None, map(evidence.status, verdict.blocked or evidence.valid))
+        lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
+        if leadership.exists is False:
+            lasted_ns = max(lasted_ns, _leaderless_until_ns(evidence))
+        outage = replace(outage, lasted_ns=lasted_ns, is_proved=not verdict.is_blocked_here)
+        if leadership.exists and outage.shortest_ns >= 2 * evidence.paced(_STOPPED_NS) and not outage.is_leaderless:
+            outage = replace(outage, had_leader=True)
+        outage = replace(outage, is_refused=outage.is_refused or verdict.is_refused)
+        if leadership.leader and _has_backlog(evidence, leadership.leader):
+            outage = replace(outage, is_unapplied=True)
+    elif not _is_crawling(outage, evidence):
+        outage = _end_outage(outage, evidence, leadership, verdict)
+    return (*outages[1 - MAX_SPANS :], replace(outage, is_leaderless=outage.is_leaderless or is_leaderless))
+
+
+def _leaderless_until_ns(evidence: Evidence) -> int:
+    """Return until when statuses show that too few members were left for a leader. Older ones do not matter."""
+    stopped = {node for node, one in evidence.observers.items() if is_reported_stopped(one)} & evidence.voters
+    statuses = filter(None, map(evidence.status, evidence.voters - stopped))
+    times_ns = sorted((one.after_ns for one in statuses if one.has_leader is False), reverse=True)
+    return next(
+        (at_ns for count, at_ns in enumerate(times_ns, len(stopped) + 1) if evidence.lacks_quorum_without(count)), 0
+    )
+
+
+def _has_backlog(evidence: Evidence, node: str) -> bool:
+    status = evidence.status(node)
+    return status is not None and status.unapplied >= _MIN_BACKLOG
+
+
+def _is_crawling(outage: Outage, evidence: Evidence) -> bool:
+    """Return whether no member has applied more than the entry that blocked it, while many others still wait."""
+
+    def crawls(node: str) -> bool:
+        statuses = _statuses(evidence, node)
+        before = [one.applied_index or 0 for one in statuses if one.after_ns <= outage.lasted_ns]
+        return _has_backlog(evidence, node) and bool(before) and (statuses[-1].applied_index or 0) <= before[-1] + 1
+
+    return outage.is_unapplied and all(map(crawls, evidence.valid))
+
+
+def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
+    """It began after the last proof that the cluster could write. If it wrote all the time, with its last write."""
+    state, now_ns = evidence.state, evidence.now_ns
+    led_term = (state.leaderships[-1].term or 0) if state.leaderships else 0
+    ended_ns = (state.outages[-1].ended_ns or 0) if state.outages else 0
+    rises = [rise for rise in state.writes.rises if rise.term <= led_term]
+    busy_gap_ns = evidence.paced(_BUSY_GAP_NS)
+    if len(rises) > 3 and all(after.at_ns - before.at_ns <= busy_gap_ns for before, after in pairwise(rises[-4:])):
+        # A majority still responds while writes are stalled, so that proves nothing then.
+        worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * evidence.paced(_BLOCKED_NS)
+        if worked_ns - rises[-1].at_ns <= evidence.paced(_BLOCKED_NS) and rises[-1].at_ns >= ended_ns:
+            return Outage((rises[-1].after_ns, rises[-1].at_ns), rises[-1].at_ns)
+    after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
+    # A monitor that has just connected cannot know whether writes were stalled already.
+    is_new = evidence.capabilities.is_own_process and now_ns - state.writes.since_ns < evidence.paced(_WARM_UP_NS)
+    is_begin_seen = bool(after_ns) and (bool(rises) or not is_new)
+    return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen)
+
+
+def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verdict: WriteVerdict) -> Outage:
+    rises = evidence.state.writes.rises
+    was_busy = any((rise.after_ns, rise.at_ns) == outage.began_ns for rise in rises)
+    # Not one in the poll that still showed the outage: a full database accepts deletions.
+    after_ns = max(outage.lasted_ns + evidence.capabilities.status_period_ns // 4, outage.began_ns[1])
+    rise = next((one for one in rises if one.at_ns > after_ns), None)
+    if rise is not None and leadership.exists:
+        lasted_ns = max(outage.lasted_ns, rise.after_ns if was_busy else 0)
+        return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)
+    can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked
+    has_leader_again = can_lead and (outage.is_leaderless or outage.lasted_ns == evidence.now_ns)
+    if verdict.writes is Writes.IDLE or (has_leader_again and not was_busy):
+        return replace(outage, ended_ns=evidence.now_ns)
+    return outage
+
+
+def track_majority(history: WriteHistory, evidence: Evidence, leader: str | None) -> WriteHistory:
+    """Remember until when the leader is proved to have had a majority."""
+    status, contacts = evidence.status(leader or ""), evidence.contacts(leader or "")
+    if status is None:
+        return history
+    contact_ns = [contacts[peer].contact_ns or 0 for peer in evidence.voters if peer in contacts]
+    times_ns = sorted([status.after_ns, *contact_ns], reverse=True)
+    led_ns = times_ns[evidence.quorum - 1] if len(times_ns) >= evidence.quorum else 0
+    return replace(history, led_ns=led_ns) if led_ns > history.led_ns else history

@@ -1,0 +1,1 @@
+"""The past in memory, for graphs and timeline: series of values, periods of roles, and the latest events."""

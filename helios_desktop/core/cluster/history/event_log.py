@@ -1,0 +1,265 @@
+"""The latest events in memory: numbered, and with columns that can be filtered fast.
+
+The functions below find the event of an alert, and the events that are related to another one.
+"""
+
+from bisect import bisect_left, bisect_right
+from collections.abc import Iterable, Sequence
+from enum import IntEnum
+from typing import Final, NamedTuple
+
+import numpy as np
+import numpy.typing as npt
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, summary
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
+
+Int64s = npt.NDArray[np.int64]
+Codes = npt.NDArray[np.uint16]
+
+DEFAULT_CAPACITY: Final = 50_000
+MAX_FACETS: Final = 65_534
+NOT_KEPT: Final = -1
+OTHER_TYPES: Final = "other"
+AROUND_NS: Final = 10_000_000_000
+"""Related events are at most two status periods apart."""
+MAX_RELATED: Final = 8
+"""The maximum number of related events that are shown."""
+MAX_EXAMINED: Final = 40
+"""The maximum number of events that are examined before an event, and after it."""
+_MAX_NUMBERS_BACK: Final = 2_000
+NOTABLE: Final = EventFilter(severities=frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL}))
+_REACHABILITY_PAIRS: Final = frozenset({("node_unreachable", "node_reachable"), ("status_timeout", "status_resumed")})
+
+
+class Facet(NamedTuple):
+    """The values of an event that a filter can select without reading the event."""
+
+    type: str
+    node: str
+    observer: str
+
+
+class EventLog:
+    """The last `capacity` events, `first` to `end` - 1.
+
+    Their numbers begin at `start` and are never reused. If the events are recorded, the journal has the same numbers.
+    """
+
+    def __init__(self, capacity: int = DEFAULT_CAPACITY, start: int = 0) -> None:
+        self.capacity = capacity
+        self.start = start
+        self.revision = 0
+        """Rises with each event that replaced another."""
+        self._end = start
+        self._events: list[Event] = []
+        self._codes = np.zeros(capacity, dtype=np.uint16)
+        self._at_ns = np.zeros(capacity, dtype=np.int64)
+        self._facets: list[Facet] = []
+        self._code_of: dict[Facet, int] = {}
+
+    @property
+    def first(self) -> int:
+        """The number of the oldest event that is kept."""
+        return max(self.start, self._end - self.capacity)
+
+    @property
+    def dropped(self) -> int:
+        """How many events have been dropped."""
+        return self.first - self.start
+
+    @property
+    def end(self) -> int:
+        """The number that the next event gets."""
+        return self._end
+
+    def __getitem__(self, number: int) -> Event:
+        """Return the event with this number. Raises IndexError if it was dropped or does not exist yet."""
+        if not self.first <= number < self._end:
+            raise IndexError(f"event {number} is not kept: only {self.first} to {self._end - 1} are")
+        return self._events[self._slot(number)]
+
+    def events(self, since: int) -> list[Event]:
+        """Return a copy of the events from number `since` on, oldest first."""
+        first = max(since, self.first)
+        if first >= self._end:
+            return []
+        begin, end = self._slot(first), self._slot(self._end)
+        return self._events[begin:end] if begin < end else self._events[begin:] + self._events[:end]
+
+    def extend(self, events: Iterable[Event]) -> Sequence[int]:
+        """Append events, and drop the oldest ones if necessary. An event that completes an earlier one replaces it.
+
+        Returns the number of each event; `NOT_KEPT` if it completes an event that was dropped, and is dropped as well.
+        """
+        return [self._append(event) for event in events]
+
+    def _append(self, event: Event) -> int:
+        if event.completes is None:
+            number = self._end
+            self._end += 1
+        elif (number := self._number_of(event.completes)) == NOT_KEPT:
+            return NOT_KEPT
+        slot = self._slot(number)
+        if slot == len(self._events):
+            self._events.append(event)
+        else:
+            self._events[slot] = event
+        self._codes[slot] = self._code(Facet(event.type, event.node, event.observer))
+        self._at_ns[slot] = event.at_ns
+        return number
+
+    def _slot(self, number: int) -> int:
+        return (number - self.start) % self.capacity
+
+    def _number_of(self, event: Event) -> int:
+        """Return the number of an event that is about to be replaced; `NOT_KEPT` if it was dropped."""
+        for number in range(self._end - 1, self.first - 1, -1):
+            if self._events[self._slot(number)] is event:
+                self.revision += 1
+                return number
+        return NOT_KEPT
+
+    @property
+    def facets(self) -> Sequence[Facet]:
+        """All facets. Their positions are the codes in `columns`."""
+        return self._facets
+
+    def columns(self, since: int, until: int | None = None) -> tuple[Int64s, Codes]:
+        """Return copies of the times (ns) and facet codes of the events in [since, until), oldest first."""
+        start, stop = max(since, self.first), min(self._end, self._end if until is None else until)
+        if start >= stop:
+            return np.empty(0, dtype=np.int64), np.empty(0, dtype=np.uint16)
+        slots = (np.arange(start, stop) - self.start) % self.capacity
+        return self._at_ns[slots], self._codes[slots]
+
+    def select(self, event_filter: EventFilter, since: int, until: int | None = None) -> list[int]:
+        """Return the numbers of the matching events in [since, until), oldest first.
+
+        Raises `PatternError` if the filter's pattern is invalid. A search for text is slow, so the window calls this
+        with one short range after the other.
+        """
+        start, stop = max(since, self.first), self._end if until is None else min(self._end, until)
+        if start >= stop:
+            return []
+        admitted = np.array(
+            [
+                event_filter.matches_type(facet.type) and event_filter.matches_names(facet.node, facet.observer)
+                for facet in self._facets
+            ],
+            dtype=np.bool_,
+        )
+        at_ns, codes = self.columns(start, stop)
+        matches = admitted[codes]
+        if event_filter.since_ns is not None:
+            matches &= at_ns >= event_filter.since_ns
+        if event_filter.until_ns is not None:
+            matches &= at_ns < event_filter.until_ns
+        numbers: list[int] = (np.flatnonzero(matches) + start).tolist()
+        matcher = TextMatcher(event_filter)
+        if matcher.is_empty and self._has_all_facets:
+            return numbers
+        candidates = ((number, self._events[self._slot(number)]) for number in numbers)
+        return [
+            number
+            for number, event in candidates
+            if event_filter.matches_names(event.node, event.observer) and matches_event(matcher, event)
+        ]
+
+    @property
+    def _has_all_facets(self) -> bool:
+        return len(self._facets) <= MAX_FACETS
+
+    def _code(self, facet: Facet) -> int:
+        # A hostile server could invent a new type for each message. From some point on they all share the last code.
+        if facet not in self._code_of and len(self._facets) >= MAX_FACETS:
+            facet = Facet(OTHER_TYPES, "", "")
+        if facet not in self._code_of:
+            self._code_of[facet] = len(self._facets)
+            self._facets.append(facet)
+        return self._code_of[facet]
+
+
+# --- Related events ---------------------------------------------------------------------------------------------------
+
+
+class Relation(IntEnum):
+    """How an event is related to another one. All values except `AROUND` follow from the evidence of the events."""
+
+    AROUND = 0  # only at about the same time
+    BASIS = 1  # the other event was inferred from this one's observation
+    CONSEQUENCE = 2  # this event was inferred from the other one's observation
+    TOGETHER = 3  # both are from the same observation
+    BEGINNING = 4  # this event began what the other one ended
+    END = 5  # this event ended what the other one began
+
+
+class RelatedEvent(Struct, frozen=True, gc=False):
+    """An event near another one, with its number."""
+
+    number: int
+    event: Event
+    relation: Relation
+
+
+def most_related(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[RelatedEvent, ...]:
+    """Return the `MAX_RELATED` most relevant of `others`, by time: preferably related, then severe, then near ones.
+
+    Of events that one gateway repeats, only the nearest is returned.
+
+    others: numbers and events, without the event itself
+    """
+    found = [RelatedEvent(number, other, relation(event, other)) for number, other in others]
+    distinct: dict[tuple[str, str, str], RelatedEvent] = {}
+    for one in sorted(found, key=lambda one: _rank(event, one)):
+        distinct.setdefault((one.event.type, one.event.observer, summary(one.event)), one)
+    selected = list(distinct.values())[:MAX_RELATED]
+    return tuple(sorted(selected, key=lambda one: (one.event.at_ns, one.number)))
+
+
+def related_events(log: EventLog, number: int) -> tuple[RelatedEvent, ...]:
+    """Return the related events of an event in the log. Raises IndexError if it is not there."""
+    event = log[number]
+    within = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
+    first = max(log.first, number - _MAX_NUMBERS_BACK)
+    found = log.select(within, first, first + 2 * _MAX_NUMBERS_BACK)
+    position = bisect_left(found, number)
+    near = found[max(0, position - MAX_EXAMINED) : position] + found[bisect_right(found, number) :][:MAX_EXAMINED]
+    return most_related(event, [(other, log[other]) for other in near])
+
+
+def relation(event: Event, other: Event) -> Relation:
+    """Return how `other` is related to `event`."""
+    if other.observation == event.observation:
+        return Relation.TOGETHER
+    if _is_end(event, other):
+        return Relation.END
+    if _is_end(other, event):
+        return Relation.BEGINNING
+    if other.observation in event.evidence:
+        return Relation.BASIS
+    return Relation.CONSEQUENCE if event.observation in other.evidence else Relation.AROUND
+
+
+def _rank(event: Event, one: RelatedEvent) -> tuple[bool, int, int]:
+    return one.relation is Relation.AROUND, -one.event.severity, abs(one.event.at_ns - event.at_ns)
+
+
+def _is_end(began: Event, ended: Event) -> bool:
+    """Return whether `ended` reports the end of what `began` reports."""
+    if ended.at_ns < began.at_ns:
+        return False
+    match began.body, ended.body:
+        case LeaderLost(leader=lost), LeaderChange(old_leader=old):
+            return lost == old
+        case NodeReach() as lost, NodeReach() as found:
+            is_pair = (began.type, ended.type) in _REACHABILITY_PAIRS
+            return is_pair and (lost.node_id, lost.since_ns) == (found.node_id, found.since_ns)
+        case Incident(until_ns=None) as incident, Incident(until_ns=int()) as end:
+            return incident.key == end.key
+        case _:
+            return False

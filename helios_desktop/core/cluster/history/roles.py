@@ -1,0 +1,148 @@
+"""Which role each node had at what time, and which node was leader.
+
+The state has a `RoleSpan` for each change of the view. The functions here return periods with a start and an end. A
+period counts as time with a leader, or without one, only if that is proved. The rest is unknown.
+"""
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+
+from msgspec import Struct
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS, Spans
+from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
+from helios_desktop.core.model.health import Reachability
+from helios_desktop.core.model.incident import Outage
+from helios_desktop.core.model.report import Role
+
+
+class RoleInterval(Struct, frozen=True, gc=False):
+    """A node had `role` in `term` from `since_ns` until `until_ns`."""
+
+    role: Role
+    term: int | None
+    since_ns: int
+    until_ns: int
+    reachability: Reachability = Reachability.UNKNOWN
+
+
+class LeadershipInterval(Struct, frozen=True, gc=False):
+    """`leader` was leader in `term`. If `leader` is None, there was none, or it is unknown (`is_known` False).
+
+    outage:   if there was none: the outage of which this is the certain part. Its `text` is the duration to show
+    is_blind: it is unknown because no server sent a status
+    """
+
+    leader: str | None
+    term: int | None
+    since_ns: int
+    until_ns: int
+    is_known: bool = True
+    outage: Outage | None = None
+    is_blind: bool = False
+
+    @property
+    def duration_ns(self) -> int:
+        """How long it lasted."""
+        return self.until_ns - self.since_ns
+
+
+def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
+    """Return the roles of one node until `now_ns`, oldest first, without the times when it was not a member."""
+    ends_ns = [*(span.since_ns for span in spans[1:]), now_ns]
+    return tuple(
+        RoleInterval(span.role, span.term, span.since_ns, until_ns, span.reachability)
+        for span, until_ns in zip(spans, ends_ns, strict=False)
+        if span.role is not None and until_ns > span.since_ns
+    )
+
+
+def known_since_ns(state: ClusterState, node: str) -> int | None:
+    """Return the start of the known history of `node`: its membership and its roles. None if nothing is known."""
+    node_spans = state.role_spans.get(node, ())
+    if len(node_spans) >= MAX_ROLE_SPANS:
+        return node_spans[0].since_ns  # older spans were dropped
+    return min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=None)
+
+
+def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
+    """Return the leaders until `state.now_ns`, oldest first, with the periods without one and the unknown ones.
+
+    The uncertain ends of an outage are unknown: a leader may have led for a while before a server reported it.
+    """
+
+    def end_ns(until_ns: int | None) -> int:
+        return state.now_ns if until_ns is None else until_ns
+
+    blind = [
+        LeadershipInterval(None, None, span.since_ns, end_ns(span.until_ns), is_known=False, is_blind=True)
+        for span in state.blind_spans
+    ]
+    leaderless = [
+        LeadershipInterval(None, None, outage.began_ns[1], _certain_until_ns(outage, state), outage=outage)
+        for outage in state.outages
+        if outage.is_leaderless and outage.is_proved
+    ]
+    led = [LeadershipInterval(one.leader, one.term, one.since_ns, end_ns(one.until_ns)) for one in state.leaderships]
+    # A leader's span ends when the monitor notices it, which can be after the outage began.
+    # But a leader that committed nothing for seconds was still the leader.
+    throughout = [one for one in leaderless if one.outage is not None and not one.outage.had_leader]
+    layers = (blind, throughout, list(_uncertain_ends(leaderless, led, state.now_ns)), led, leaderless)
+    edges_ns = {edge_ns for layer in layers for one in layer for edge_ns in (one.since_ns, one.until_ns)}
+    first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
+    unknown = LeadershipInterval(None, None, 0, 0, is_known=False)
+    found: list[LeadershipInterval] = []
+    previous = None
+    for since_ns, until_ns in pairwise(sorted({first_ns, state.now_ns, *edges_ns})):
+        if since_ns < first_ns or until_ns > state.now_ns:
+            continue
+        whole = next(filter(None, (_interval_at(layer, since_ns) for layer in layers)), unknown)
+        begin_ns = found.pop().since_ns if whole is previous else since_ns
+        found.append(replace(whole, since_ns=begin_ns, until_ns=until_ns))
+        previous = whole
+    return tuple(found)
+
+
+def _uncertain_ends(
+    leaderless: Sequence[LeadershipInterval], led: Sequence[LeadershipInterval], now_ns: int
+) -> Iterator[LeadershipInterval]:
+    """Yield the times after the certain part of each outage in which the old leader was not yet seen to be gone."""
+    for one in leaderless:
+        old = _interval_at(led, one.until_ns)
+        if old is not None and old.since_ns < one.since_ns and one.outage is not None:
+            until_ns = min(old.until_ns, one.outage.ended_ns or now_ns)
+            yield LeadershipInterval(None, None, one.until_ns, until_ns, is_known=False)
+
+
+def kept_since_ns(state: ClusterState) -> int | None:
+    """Return since when the state has all leaders and outages; None if it has not dropped any."""
+    starts_ns = [spans[0].since_ns for spans in (state.leaderships, state.blind_spans) if len(spans) >= MAX_SPANS]
+    if len(state.outages) >= MAX_SPANS:
+        starts_ns.append(state.outages[0].began_ns[1])
+    return max(starts_ns, default=None)
+
+
+def _certain_until_ns(outage: Outage, state: ClusterState) -> int:
+    return state.now_ns if outage.ended_ns is None and state.health.has_leader is False else outage.lasted_ns
+
+
+def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> LeadershipInterval | None:
+    position = bisect_right(intervals, at_ns, key=lambda one: one.since_ns)
+    return intervals[position - 1] if position and at_ns < intervals[position - 1].until_ns else None
+
+
+def leaderless_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
+    """Return how long there was no leader in that period, at least. Unknown time does not count."""
+    leaderless = (one for one in leadership_intervals(state) if one.outage is not None)
+    return sum(_overlap_ns(interval, since_ns, until_ns) for interval in leaderless)
+
+
+def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
+    """Return how long the leader was unknown in that period, because no server sent a status."""
+    return sum(_overlap_ns(one, since_ns, until_ns) for one in leadership_intervals(state) if one.is_blind)
+
+
+def _overlap_ns(interval: LeadershipInterval, since_ns: int, until_ns: int) -> int:
+    return max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns))

@@ -1,0 +1,65 @@
+"""Which subscriptions the user has turned off, and when. That is not lost data, and views must not show it as such."""
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.ingest.connection_stats import add_gap, end_gap
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
+from helios_desktop.core.model.event import Event, Gap
+from helios_desktop.core.model.health import ClusterHealth, MemberHealth
+from helios_desktop.core.model.observation import RECEIVING, Observation
+from helios_desktop.core.model.topics import Topic
+
+
+def off_spans(state: ClusterState, topic: Topic) -> list[Gap]:
+    """Return the periods in which a topic was turned off, oldest first. Only the last one can be open."""
+    return [span for span in state.off_spans if span.topic is topic]
+
+
+def off_since_ns(state: ClusterState, topic: Topic) -> int | None:
+    """Return since when a topic is turned off; None if it is on."""
+    return next((span.since_ns for span in off_spans(state, topic) if span.until_ns is None), None)
+
+
+def status_resumed_ns(state: ClusterState) -> int:
+    """Return when Status was last turned on again; 0 if it never was."""
+    return max((span.until_ns or 0 for span in off_spans(state, Topic.STATUS)), default=0)
+
+
+def health_without_status(state: ClusterState) -> ClusterHealth | None:
+    """Return the view while Status is turned off, and until the first statuses after that; otherwise None.
+
+    The other messages are not enough to judge a cluster, and that no status arrives is no fault.
+    """
+    if not state.off_spans:
+        return None
+    since_ns, resumed_ns = off_since_ns(state, Topic.STATUS), status_resumed_ns(state)
+    members = {node: MemberHealth(node) for node in state.members}
+    if since_ns is not None:
+        return ClusterHealth(
+            headline="Status is turned off", detail="Health is unknown until you turn it on.", members=members
+        )
+    is_waiting = state.now_ns - resumed_ns <= STALE_AFTER_NS and any(
+        one.phase in RECEIVING and one.report.stopped is None and (one.last_status_ns or 0) < resumed_ns
+        for one in state.observers.values()
+    )
+    return ClusterHealth(members=members) if is_waiting else None
+
+
+def after_subscribe(
+    state: ClusterState, topics: frozenset[Topic], observation: Observation
+) -> tuple[ClusterState, list[Event]]:
+    """Apply a subscription to `topics`, and return one event per topic that it turned off or on.
+
+    The user subscribes for the whole cluster, so the first gateway that gets the request counts for all.
+    """
+    spans, now_ns = state.off_spans, observation.received_ns
+    changed: list[Gap] = []
+    for topic in Topic:
+        if topic in topics:
+            spans, ended = end_gap(spans, now_ns, "", "topic_off", topic)
+            changed += [] if ended is None else [ended]
+        elif off_since_ns(state, topic) is None:
+            changed.append(Gap("", "topic_off", now_ns, topic=topic))
+            spans = add_gap(spans, changed[-1])
+    events = [Event("subscription", now_ns, "", observation.observer, "", span, observation) for span in changed]
+    return replace(state, off_spans=spans), events

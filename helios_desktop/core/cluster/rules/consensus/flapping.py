@@ -1,0 +1,94 @@
+"""There were three elections within a minute, and no restart explains them."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from helios_desktop.core.cluster.health.leader import find_elections
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import SETTLED_NS, changes, is_closed
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.cluster.state import LeadershipSpan
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.series_limits import FLAPPING_ELECTIONS, FLAPPING_NS
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    incident = facts.incident(cause="flapping")
+    window_ns = facts.now_ns - FLAPPING_NS
+    since_ns = window_ns if incident is None else min(window_ns, incident.since_ns - 1)
+    # The logs have judged their own elections. What explained them is not known here.
+    elections = find_elections(facts.state, max(since_ns, facts.state.logged_until_ns or 0))
+    # A single voter has no follower that could miss a heartbeat.
+    if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
+        return
+    before = {span: old for old, span in pairwise(facts.state.leaderships)}
+    successions = [(before[one], one) for one in elections if one in before]
+    times_ns = [
+        new.since_ns
+        for old, new in successions
+        if not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new))
+    ]
+    times_ns = [at_ns for at_ns in times_ns if incident is not None or not _is_partitioned(facts, at_ns)]
+    if sum(at_ns > window_ns for at_ns in times_ns) >= FLAPPING_ELECTIONS:
+        detail = f"{len(times_ns)} elections"
+        text = f"There were {detail}, although no leader had stopped."
+        yield Finding(text=text, since_ns=times_ns[0], detail=detail, value=len(times_ns))
+
+
+def _is_partitioned(facts: Facts, at_ns: int) -> bool:
+    """Return whether a partition explains an election: a member without a leader keeps raising the term."""
+    incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
+    return any(
+        one.cause == "partitioned"
+        and not one.is_probable
+        and one.since_ns <= at_ns <= (one.until_ns or at_ns) + SETTLED_NS
+        for one in incidents
+    )
+
+
+def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+    """Return whether the old leader was stopped around that election. It can hand over just before it ends."""
+    observer = facts.evidence.observers.get(old.leader)
+    if old.leader not in facts.members:
+        return True
+    is_down = observer is not None and (observer.report.stopped is not None or is_closed(observer))
+    if observer is not None and is_down and observer.report.reported_ns < new.since_ns + SETTLED_NS:
+        return True
+    restarts = changes(facts, "restarted", facts.now_ns - old.since_ns, old.leader)
+    return any(one.after_ns < new.since_ns + SETTLED_NS for one in restarts)
+
+
+def _lacked_quorum(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
+    """Return whether the old leader lost its quorum because followers were restarted."""
+    restarts = changes(facts, "restarted", facts.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
+    restarted = {one.node for one in restarts if one.after_ns < new.since_ns}
+    lost = {node for node, one in facts.members.items() if one.is_lost and (one.since_ns or 0) < new.since_ns}
+    return bool(restarted) and facts.evidence.lacks_quorum_without(len((restarted | lost) & {*facts.evidence.voters}))
+
+
+RULE = Rule(
+    name="flapping",
+    condition=_find,
+    reads="the elections, and the restarts of the members",
+    mixin_alerts=("etcdHighNumberOfLeaderChanges",),
+    scope=Scope.CONDITION,
+    rank=50,
+    label="Unstable leadership",
+    active="leadership is unstable ({detail})",
+    resolved="leadership was unstable{duration} ({detail})",
+    why="followers miss heartbeats although the leader is running, and each election interrupts writes",
+    begins="The first election took place",
+    ends="Leadership was stable again",
+    advice=(
+        Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
+        Step(
+            "Check the load and the disk of each member that was leader.", command=ON_HOST + "vmstat 1 5; iostat -x 1 5"
+        ),
+    ),
+    review=(
+        Step("Compare the round trips with the election timeout.", "Heartbeats must be much faster."),
+        Step("Check what else was running on the members that were leader.", command=ON_HOST + "journalctl {period}"),
+    ),
+    graphs=("term",),
+    disturbs=True,
+)

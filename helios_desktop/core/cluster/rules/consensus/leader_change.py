@@ -1,0 +1,48 @@
+"""Another leader was elected.
+
+A transfer and an election after a short pause or a few lost packets look the same, so this names no cause.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.health.leader import find_elections
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.model.timestamps import NS
+
+_RECENT_NS: Final = 7 * NS
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    elected = find_elections(facts.state, facts.now_ns - _RECENT_NS)
+    earlier = [span for span in facts.state.leaderships[-20:] if elected and span.since_ns < elected[-1].since_ns]
+    if earlier:
+        old, new = earlier[-1].leader, elected[-1].leader
+        detail = f"leadership moved from {old} to {new}" if old != new else f"the members elected {new} again"
+        since_ns = elected[-1].since_ns
+        # What led to the election began with the pause of the writes.
+        if (paused_ns := facts.outage_since_ns) is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
+            since_ns = paused_ns
+        yield Finding(text=as_sentence(detail), level=Health.HEALTHY, since_ns=since_ns, detail=detail)
+
+
+RULE = Rule(
+    name="leader_change",
+    condition=_find,
+    reads="the role, the leader and the term that each member reports",
+    mixin_alerts=("etcdHighNumberOfLeaderChanges",),
+    scope=Scope.EFFECT,
+    rank=99,
+    label="New leader",
+    active="{detail}",
+    resolved="{detail}",
+    why="nothing shows a fault that explains it",
+    begins="",
+    ends="",
+    advice=(Step("If it was not planned, check the log of the old leader before {at}", "for pauses and timeouts."),),
+    review=None,
+    graphs=("term",),
+)

@@ -1,0 +1,40 @@
+"""So many members have no leader that the others cannot have one (Raft paper §5.2)."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Health, Writes
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.writes.writes is Writes.STOPPED and facts.leadership.exists is False:
+        evidence = facts.evidence
+        left = sum(not facts.members[node].is_lost for node in evidence.voters)
+        text = "No candidate gets the votes of a majority."
+        if left < evidence.quorum:
+            text = f"{left} of {len(evidence.voters)} members can be reached; a leader needs {evidence.quorum}."
+        yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
+
+
+RULE = Rule(
+    name="no_leader",
+    condition=_find,
+    reads="the role and the leader that each member reports",
+    mixin_alerts=("etcdNoLeader", "etcdInsufficientMembers"),
+    scope=Scope.EFFECT,
+    rank=90,
+    label="No leader",
+    active="no leader, writes are stopped",
+    resolved="there was no leader",
+    why="no candidate gets the votes of a majority, and no cause was found",
+    begins="",
+    ends="",
+    advice=(
+        Step("Check that the members are running and can reach each other.", "A leader needs the votes of a majority."),
+        Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
+        Step("Look for election timeouts in the log of each member from {at} on."),
+    ),
+    review=(Step("Look for election timeouts in the log of each member.", command=ON_HOST + "{log}"),),
+    graphs=("term",),
+)

@@ -1,0 +1,56 @@
+"""The members that respond cannot write. The others are either down, or go on without them and without the monitor.
+
+Both look the same from here, so this is critical, but does not say that writes are stopped.
+"""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.sentences import members_text
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.writes.is_blocked_here:
+        evidence = facts.evidence
+        blocked = facts.writes.blocked
+        others = sorted(evidence.voters - blocked.keys())
+        is_leaderless = not facts.leadership.exists and any(map(evidence.has_no_leader, blocked))
+        yield Finding(
+            text=f"Writes are stopped, unless {members_text(others)} are still running and have a quorum that the "
+            f"monitor cannot see.",
+            level=Health.CRITICAL,
+            since_ns=facts.outage_since_ns,
+            detail="no leader" if is_leaderless else "no working leader",
+        )
+
+
+RULE = Rule(
+    name="no_quorum_seen",
+    condition=_find,
+    reads="the indices and revisions of the members, and the writes that wait or fail",
+    mixin_alerts=("etcdInsufficientMembers",),
+    scope=Scope.EFFECT,
+    rank=92,
+    label="No leader",
+    active="the members that respond have {detail}",
+    resolved="the members that responded had {detail}",
+    why="the other members are either down, or cut off from these",
+    begins="",
+    ends="",
+    advice=(
+        Step("Check from another machine whether the other members are running.", "They may still have a leader."),
+        Step("If they are down, bring them back.", "A leader needs the votes of a majority."),
+        Step("Do not force a new cluster while the others may be running.", "That would be a split brain."),
+    ),
+    review=(
+        Step(
+            "Check in the logs of the other members whether they were running,",
+            "and whether they had a leader.",
+            ON_HOST + "{log}",
+        ),
+    ),
+    graphs=("term",),
+    is_about_network=True,
+)

@@ -1,0 +1,94 @@
+"""Two members keep claiming leadership: in one term, or each with a majority of a member list of its own."""
+
+from collections.abc import Iterator
+from itertools import combinations
+
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.report import MemberReport, Role
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    leaders = {
+        node: one.report for node, one in sorted(facts.evidence.valid.items()) if one.report.has_role(Role.LEADER)
+    }
+    for (node, first), (other, second) in combinations(leaders.items(), 2):
+        since_ns = max(known.at_ns for one in (first, second) for known in (one.role, one.term) if known is not None)
+        if min(first.reported_ns, second.reported_ns) < since_ns:
+            continue  # one of the claims may be over
+        if first.present_term is not None and first.present_term == second.present_term:
+            text = f"{node} and {other} both claim leadership in term {first.present_term}."
+        elif _voters(first) != _voters(second) and all(_has_majority(facts, one, since_ns) for one in (node, other)):
+            text = f"{node} and {other} both lead, each with a majority of its own member list."
+        else:
+            continue
+        yield Finding(
+            nodes=(node, other),
+            text=f"{text} Writes to one of them will be lost.",
+            level=Health.CRITICAL,
+            evidence=max((first, second), key=lambda one: one.reported_ns).last_report,
+            since_ns=since_ns,
+        )
+
+
+def _voters(report: MemberReport) -> set[str]:
+    return set() if report.members is None else {one.id for one in report.members.value if not one.is_learner}
+
+
+def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
+    """Return whether a majority of its own list has followed it since then. An old leader that is cut off has none."""
+    report, contacts = facts.evidence.valid[leader].report, facts.evidence.contacts(leader)
+    commits = {one.commit_index for one in report.statuses if one.after_ns > since_ns}
+    following = {leader} | {
+        node
+        for node in _voters(report)
+        if (status := facts.evidence.status(node)) is not None
+        and status.after_ns > since_ns
+        and status.leader == leader
+    }
+    following |= {
+        node
+        for node, one in contacts.items()
+        if not one.is_lost and (one.contact_ns or 0) > since_ns and facts.evidence.status(node) is None
+    }
+    return bool(commits) and (len(commits) > 1 or 2 * len(following & _voters(report)) > len(_voters(report)))
+
+
+RULE = Rule(
+    name="split_brain",
+    condition=_find,
+    reads="the role, the term and the member list of each member",
+    rank=2,
+    label="Split brain",
+    active="split brain: {nodes} each claim leadership",
+    resolved="split brain: {nodes} each claimed leadership{duration}",
+    why="there are two leaders, so clients can get different data",
+    begins="A second leader appeared",
+    ends="Only one was left",
+    advice=(
+        Step("Stop all client writes.", "They may be lost."),
+        Step("Back up each member into a new file", "before you restart anything.", link=procedures.BACK_UP),
+        Step(
+            "Compare the member lists of both leaders.",
+            "A new cluster may have been forced, or two clusters share the names of their members.",
+            "{etcdctl} member list -w table",
+        ),
+    ),
+    review=(
+        Step(
+            "Back up each member into a new file,",
+            "including those that were stopped. Writes may exist only there.",
+            link=procedures.BACK_UP,
+        ),
+        Step(
+            "Find out which writes each side accepted from {at} on,",
+            "and whether a new cluster was forced.",
+            ON_HOST + "{log}",
+        ),
+    ),
+    graphs=("term",),
+    disturbs=True,
+    is_about_network=True,
+)

@@ -1,0 +1,51 @@
+"""There is a leader, or there was one a moment ago, but it is proved that no write is applied."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Health, Writes
+from helios_desktop.core.model.sentences import members_text
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    verdict = facts.writes
+    if verdict.writes is Writes.STOPPED and facts.leadership.exists is not False:
+        leader, blocked = facts.leadership.leader or "", verdict.blocked
+        node = leader if leader in blocked else min(blocked, default="")
+        alike = sorted(other for other, why in blocked.items() if why == blocked[node] and node not in (other, leader))
+        text = f"{node} {blocked[node]}." if node else "The cluster is not applying any writes."
+        text += f" The same goes for {members_text(alike)}." if alike else ""
+        yield Finding(text=text, level=Health.CRITICAL, since_ns=facts.outage_since_ns)
+
+
+RULE = Rule(
+    name="writes_stopped",
+    condition=_find,
+    reads="the indices and revisions of the members, and the writes that wait or fail",
+    mixin_alerts=("etcdHighNumberOfFailedProposals",),
+    scope=Scope.EFFECT,
+    rank=91,
+    label="Blocked",
+    active="writes are stopped",
+    resolved="the leader committed nothing",
+    why="the cluster applies no entries although it has a leader, and no cause was found",
+    begins="",
+    ends="",
+    advice=(
+        Step(
+            "Check the disks of all members.",
+            "An entry counts only once a majority has written it.",
+            ON_HOST + "iostat -x 1",
+        ),
+        Step("Check the network between the members,", "also with large packets."),
+        Step("Compare the status of all members.", "", "{etcdctl} endpoint status --cluster -w table"),
+    ),
+    review=(
+        Step(
+            "Look for a slow disk and for lost connections in the log of each member.",
+            command=ON_HOST + "{log}",
+        ),
+    ),
+    graphs=("commit_rate", "lag"),
+)

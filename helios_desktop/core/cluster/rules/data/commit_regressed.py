@@ -1,0 +1,51 @@
+"""The commit index of a running process went down, which Raft rules out (Raft paper §5.4)."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.health import Finding, Health
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, observer in facts.evidence.valid.items():
+        report = observer.report
+        # Before this connection, it may have been another process.
+        statuses = [one for one in report.statuses if one.at_ns >= (observer.opened_ns or 0)]
+        indices = [one.commit_index for one in statuses if one.commit_index is not None]
+        incident = facts.incident(node, "commit_regressed")
+        highest = max(0, 0 if incident is None else int(incident.value or 0), *indices)
+        # One status can be late, and only a later uptime shows that there was no restart.
+        if len(indices) < 2 or max(indices[-2:]) >= highest or report.status is None:
+            continue
+        if incident is not None or report.started_ns is None or report.started_ns.at_ns >= statuses[-2].at_ns:
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} reports the commit index {count_text(indices[-1])}, without a restart.",
+                level=Health.CRITICAL,
+                evidence=report.status.observation,
+                since_ns=statuses[-2].at_ns,
+                detail=count_text(highest),
+                value=highest,
+            )
+
+
+RULE = Rule(
+    name="commit_regressed",
+    condition=_find,
+    reads="the commit index and the uptime of each member",
+    rank=7,
+    label="Commit index fell",
+    active="the commit index of {nodes} fell below {detail}",
+    resolved="the commit index of {nodes} was below {detail}{duration}",
+    why="a running process would never lower its commit index, so another one may have responded under its name",
+    begins="The commit index fell",
+    ends="It was back at its previous value",
+    advice=(
+        Step("Keep all earlier backups, and back up each member into a new file.", link=procedures.BACK_UP),
+        Step("Find out which process is responding as {node},", "and save its log from {at} on."),
+    ),
+    review=None,
+)

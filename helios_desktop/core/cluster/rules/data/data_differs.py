@@ -1,0 +1,138 @@
+"""Members have different data: by their hashes, by their revisions at the same applied index, or by an alarm."""
+
+from collections import Counter
+from collections.abc import Iterator
+from itertools import permutations
+from typing import Final
+
+from helios_desktop.core.cluster.health.data_comparison import confirmed_difference
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import find_alarm
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.report import MemberReport
+from helios_desktop.core.model.sentences import plural
+
+_CONFIRMATIONS: Final = 3
+"""A member reads its revision before its indices, so that a single one can be too low."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.incident(cause="split_brain") is None and (
+        found := _by_hashes(facts) or _by_revisions(facts) or _by_alarm(facts)
+    ):
+        yield found
+
+
+def _by_hashes(facts: Facts) -> Finding | None:
+    compared = confirmed_difference(facts.state)
+    if compared is None:
+        return None
+    largest, *others = compared.groups
+    minority = sorted(node for group in others for node in group if node in facts.members)
+    return Finding(
+        nodes=tuple(minority) if len(largest) > len(others[0]) else (),
+        text=compared.text,
+        level=Health.CRITICAL,
+        evidence=compared.evidence.observation,
+        since_ns=compared.evidence.at_ns,
+        detail=f"{' / '.join(', '.join(group) for group in compared.groups)} at revision {compared.revision}",
+    )
+
+
+def _by_revisions(facts: Facts) -> Finding | None:
+    reports = {node: observer.report for node, observer in facts.evidence.valid.items()}
+    needed = 1 if (incident := facts.incident(cause="data_differs")) and incident.value else _CONFIRMATIONS
+    pairs = {}
+    for node, other in permutations(reports, 2):
+        missing = _missing_revisions(reports[node], reports[other])
+        if len(missing) >= needed and min(missing[-_CONFIRMATIONS:]) > 0:
+            pairs[node, other] = missing[-1]
+    if not pairs:
+        return None
+    (node, other), count = next(iter(pairs.items()))
+    (odd, most), (_second, fewer) = Counter(one for pair in pairs for one in pair).most_common(2)
+    return Finding(
+        nodes=(odd,) if most > fewer else (),
+        text=f"{node} has applied the same entries as {other}, but its revision is lower by {count}.",
+        level=Health.CRITICAL,
+        evidence=reports[node].last_report,
+        detail=f"{node} {plural(count, 'revision')} behind {other}",
+        value=count,
+    )
+
+
+def _missing_revisions(report: MemberReport, other: MemberReport) -> list[int]:
+    """Return by how much a member's revision was lower than the other's, each time that they can be compared."""
+    theirs: dict[tuple[object, ...], int] = {}
+    for position, revision in _revisions(other):
+        theirs[position] = max(revision, theirs.get(position, 0))
+    return [theirs[position] - revision for position, revision in _revisions(report) if position in theirs]
+
+
+def _revisions(report: MemberReport) -> Iterator[tuple[tuple[object, ...], int]]:
+    # The two sides of a split brain have different logs, and different leaders.
+    for one in report.statuses:
+        if one.revision is not None and one.leader is not None and one.applied_index and not one.unapplied:
+            yield (one.leader, one.term, one.applied_index), one.revision
+
+
+def _by_alarm(facts: Facts) -> Finding | None:
+    alarm = find_alarm(facts, "corrupt")
+    if alarm is None:
+        return None
+    node = alarm.value.node
+    return Finding(
+        text=f"An alarm says that the data of {node or 'a member'} differs. Requests are refused until it is disarmed.",
+        level=Health.CRITICAL,
+        evidence=alarm.observation,
+        since_ns=alarm.at_ns,
+        detail=f"alarm for {node}" if node else "alarm",
+    )
+
+
+def _is_compared(facts: Facts, node: str) -> bool:
+    reports = {one: observer.report for one, observer in facts.evidence.valid.items()}
+    own = reports.pop(node, None)
+    return own is not None and (
+        len(facts.members) == 1 or any(_missing_revisions(own, one) for one in reports.values())
+    )
+
+
+RULE = Rule(
+    name="data_differs",
+    condition=_find,
+    reads="the revisions and applied indices, the alarms, and the hashes of a data comparison",
+    scope=Scope.CONDITION,
+    rank=3,
+    label="Different data",
+    active="data differs {where}",
+    resolved="data differed {where} ({detail})",
+    why="the same request can get different results from different members",
+    begins="The difference was found",
+    ends="The difference was gone",
+    advice=(
+        Step("Before you change anything, back up each member into a new file.", link=procedures.BACK_UP),
+        Step(
+            "Compare the data of all members,",
+            "because an alarm does not always name the one that is damaged. "
+            "`helios-desktop check` does that with --compare-data.",
+        ),
+        Step(
+            "Do not replace a member unless the comparison recommends it.",
+            "It does so if a second comparison confirms that the member differs from the majority.",
+            link=procedures.REPAIR_DATA,
+        ),
+        Step("Finally, disarm the alarm, if there is one."),
+    ),
+    review=(
+        Step("Compare the data of all members once more.", command="{etcdctl} endpoint hashkv --cluster"),
+        Step(
+            "Check the disks and the memory of the members for errors.",
+            command=ON_HOST + "journalctl -t kernel {period}",
+        ),
+    ),
+    can_see=_is_compared,
+    disturbs=True,
+)

@@ -1,0 +1,44 @@
+"""A member, or the whole cluster, came back with less than it had on disk."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.model.health import Finding, Health
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    confirmed = [one for one in facts.state.data_losses if one.value.is_confirmed]
+    of_cluster = [one for one in confirmed if not one.value.node]
+    for found in of_cluster[-1:] or [one for one in confirmed if one.value.node in facts.members]:
+        node = found.value.node
+        yield Finding(
+            nodes=(node,) if node else (),
+            text=f"{node or 'The cluster'} came back with older data or none: {found.value.detail}.",
+            level=Health.DEGRADED if node else Health.CRITICAL,
+            evidence=found.observation,
+            since_ns=found.at_ns,
+            detail=found.value.detail,
+        )
+
+
+RULE = Rule(
+    name="data_lost",
+    condition=_find,
+    reads="the term and the commit index before and after a restart",
+    rank=1,
+    label="Data lost",
+    active="{nodes} lost data",
+    resolved="{nodes} lost data ({detail})",
+    why="{who} came back with less data than before",
+    begins="Older data was reported",
+    ends="",
+    advice=(
+        Step("Keep all earlier backups, and back up each member into a new file.", link=procedures.BACK_UP),
+        Step("If it is the whole cluster, stop writes and look for the old disks.", "New writes cannot be merged."),
+        Step("If it is one member, replace it.", "It may have forgotten a vote.", link=procedures.REPLACE_MEMBER),
+    ),
+    review=None,
+    is_permanent=True,
+)

@@ -1,0 +1,162 @@
+"""Clients read large amounts of data from a member, and that harms it.
+
+It has sent at least 100 MB in large responses within 30 s, and its writes are slow; or that was three times its whole
+database, and its memory has doubled or is far above what the database needs. Backups and watch events do not count.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import per_second, start_ns
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.model.formatting import MB, age_text, count_text, size_text
+from helios_desktop.core.model.health import Finding, Health, Writes
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import Measurement, MemberReport
+from helios_desktop.core.model.timestamps import NS
+
+_LARGE_BYTES: Final = 64_000
+"""Of the average response, which includes all small ones."""
+_HEAVY_PER_S: Final = 5 * MB
+_MIN_BYTES: Final = 100 * MB
+_MIN_MEMORY: Final = 200 * MB
+_BACKUP_PART_BYTES: Final = 33_000
+_LINGERS_NS: Final = 10 * NS
+_BEFORE_NS: Final = 180 * NS
+"""The usual memory is the lowest in this time."""
+
+
+def _large_reads(measurements: Sequence[Measurement]) -> tuple[list[Measurement], int, int]:
+    """Return the measurements with large reads, the bytes that were sent for them at least, and their number.
+
+    A response is counted when it is ready, which can be seconds before its bytes are.
+    """
+    if sum(one.client_bytes for one in measurements) < _MIN_BYTES:
+        return [], 0, 0
+    sizes = (one.put_bytes // one.puts for one in measurements if one.puts and one.put_bytes)
+    event_bytes = 2 * max(sizes, default=MB) + 100  # an event can also have the previous value of its key
+
+    def read_bytes(one: Measurement) -> int:
+        events = one.watch_events or one.watch_responses
+        return one.client_bytes - events * event_bytes - one.backup_parts * _BACKUP_PART_BYTES
+
+    heavy = [one for one in measurements if read_bytes(one) * NS > _HEAVY_PER_S * (one.at_ns - (one.since_ns or 0))]
+    read = min(sum(map(read_bytes, heavy)), sum(map(read_bytes, measurements)))
+    earlier = [before for before, one in pairwise(measurements) if one in heavy and before not in heavy]
+    reads = sum(one.reads for one in (*earlier, *heavy))
+    return (heavy, read, reads) if reads and read >= max(_MIN_BYTES, _LARGE_BYTES * reads) else ([], 0, 0)
+
+
+def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
+    """Return the memory of the process before that time, and its peak since then; 0 for unknown."""
+    first_ns = max(since_ns - _BEFORE_NS, 0 if report.restart is None else report.restart.at_ns)
+    earlier = [one.memory_bytes for one in report.trend if first_ns <= one.at_ns <= since_ns and one.memory_bytes]
+    peak = max(one.memory_bytes or 0 for one in report.measurements if one.at_ns > since_ns)
+    return min(earlier, default=peak), peak
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, observer in facts.evidence.observers.items():
+        report = observer.report
+        heavy, read, reads = _large_reads(report.measurements)
+        if not heavy or report.measurements[-1].at_ns - heavy[-1].at_ns >= _LINGERS_NS:
+            continue
+        since_ns, used = start_ns(heavy), heavy[-1].used_bytes or read
+        usual, peak = _memory(report, since_ns)
+        has_grown = peak - usual >= max(usual, _MIN_MEMORY)
+        is_repeated = read >= 3 * used
+        has_slow_disk = any(kind.slow for one in report.measurements[-3:] for kind in one.writes)
+        is_slow = facts.writes.writes is Writes.SLOW and node in facts.writes.troubled and not has_slow_disk
+        is_current = bool(facts.evidence.measurements(node)) and not facts.members[node].is_lost
+        if is_current:
+            # If the reads began before the monitor, the usual memory is unknown.
+            is_swollen = has_grown or (read >= 10 * used and peak >= 2 * _MIN_MEMORY + 4 * used)
+            is_found = is_slow or (is_repeated and (is_swollen or facts.incident(node, "large_reads") is not None))
+            # They explain a lack of processor time, but no slow disk, which must not be hidden.
+            is_found &= facts.incident(node, "slow_disk") is None
+        else:
+            is_found = has_grown and facts.members[node].is_lost and facts.incident(node, "stopped") is not None
+        if not is_found:
+            continue
+        within = age_text(max(NS, heavy[-1].at_ns - since_ns))
+        text = f"{node} sent {size_text(read)} for {count_text(reads, 'read')} within {within}."
+        clues = [Clue(kind="large_reads", node=node, text=text, message=report.measured, value=read)]
+        if peak:
+            memory = f"rose from {size_text(usual)} to" if has_grown else "reached"
+            memory = f"The memory of {node} {memory} {size_text(peak)}."
+            clues.append(Clue(kind="large_reads:memory", node=node, text=memory, message=report.measured, value=peak))
+        yield Finding(
+            nodes=(node,),
+            text=" ".join(clue.text for clue in clues),
+            level=Health.DEGRADED if is_current else Health.HEALTHY,
+            evidence=report.measured,
+            since_ns=since_ns,
+            is_probable=is_current and not is_repeated,
+            detail=f"{size_text(read)} read",
+            value=read,
+            clues=tuple(clues),
+        )
+
+
+_FIND_CLIENT: Final = Step(
+    "Find the client in the log of {node}.",
+    "Slow reads are logged with their keys and their size, the slowest also with the address of the client.",
+    ON_HOST + "{log} | grep -E 'request stats|took too long' | tail",
+)
+_PAGE: Final = Step(
+    "Have that client paginate its reads, or read once and then watch.",
+    "A member builds each response in its memory, several times as large as the data.",
+)
+
+
+def _sent_to_clients(report: MemberReport) -> float | None:
+    # A counter that did not rise is not recorded, so only the gauges that are read with it show that it was read.
+    last = report.measurements[-1]
+    is_measured = last.memory_bytes is not None or last.keys is not None
+    return per_second(report, lambda one: one.client_bytes) if is_measured else None
+
+
+RULE = Rule(
+    name="large_reads",
+    condition=_find,
+    rank=25,
+    reads="the bytes, reads, watch events and backups that each member sends, its memory, and whether writes are slow",
+    label="Large reads",
+    active="large reads are {probably}straining {nodes}",
+    resolved="large reads {probably}strained {nodes}{duration}",
+    why="clients keep reading so much data from {who} that the responses use a lot of memory and CPU time",
+    begins="The large reads began",
+    ends="The large reads ended",
+    advice=(
+        _FIND_CLIENT,
+        _PAGE,
+        Step(
+            "Check how much memory is left on {host}.",
+            "If it runs out, the member is killed, and the client moves on to the next one.",
+            ON_HOST + "free -m",
+        ),
+    ),
+    review=(_FIND_CLIENT, _PAGE),
+    graphs=(
+        Graph(
+            "client_bytes",
+            "Sent to clients",
+            "B/s",
+            "What each member sends for reads, watches and backups.",
+            _sent_to_clients,
+        ),
+        Graph(
+            "memory",
+            "Memory",
+            "B",
+            "The resident memory of each member, which includes the parts of the database that it has read.",
+            lambda report: report.measurements[-1].memory_bytes,
+        ),
+    ),
+    leads_to=("stopped", "crash_loop"),
+    can_see=is_measured,
+    disturbs=True,
+    lingers_ns=_LINGERS_NS,
+)

@@ -1,0 +1,75 @@
+"""A member has committed entries, but has applied none of them for 5 s."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import covers, standstill, unchanged
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, takes_part
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.timestamps import NS
+
+_STUCK_NS: Final = 9 * NS // 2
+"""Five periods of one second, which can be a little short."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, observer in facts.evidence.valid.items():
+        report, status = observer.report, facts.evidence.status(node)
+        if status is None or not status.unapplied or not report.statuses or covers(facts, standstill(facts, report)):
+            continue
+        if any(one.is_defragmenting or one.is_receiving_snapshot for one in facts.evidence.measurements(node)[-2:]):
+            continue
+        behind = unchanged(report, lambda one: one.unapplied > 0)
+        incident = facts.incident(node)
+        was_overloaded = incident is not None and any(clue.cause == "overload" for clue in incident.clues)
+        if was_overloaded and behind[0].applied_index != status.applied_index:
+            continue  # it still advances, in long steps
+        stuck = unchanged(report, lambda one: (one.applied_index, one.unapplied > 0))
+        if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= facts.evidence.paced(_STUCK_NS):
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} has applied none of the committed entries after {status.applied_index}.",
+                evidence=report.last_report,
+                since_ns=stuck[0].after_ns,
+                detail=f"{count_text(status.unapplied)} behind",
+                value=status.unapplied,
+            )
+
+
+def _reports_status(facts: Facts, node: str) -> bool:
+    return takes_part(facts, node) and facts.evidence.status(node) is not None
+
+
+RULE = Rule(
+    name="not_applying",
+    condition=_find,
+    reads="the commit index and the applied index of each member",
+    rank=36,
+    label="Not applying",
+    active="{nodes} {is} not applying entries",
+    resolved="{nodes} {was} not applying entries{duration}",
+    why="{who} receive{s} entries, but {its} data gets older and older",
+    begins="The applied index stopped rising",
+    ends="Entries were applied again",
+    advice=(
+        Step(
+            "Read the log of {node} since {at}.",
+            "A very expensive request or a compaction can block all later ones.",
+            ON_HOST + "{log}",
+        ),
+        Step("Check the disk that holds its database.", command=ON_HOST + "iostat -x 1 5"),
+        Step("Send clients to {peers} in the meantime.", "A member that applies nothing has stale data."),
+    ),
+    review=(
+        Step(
+            "Look for an expensive request or a compaction in the log of {node}.",
+            "One can block all later ones.",
+            ON_HOST + "{log}",
+        ),
+    ),
+    graphs=("pending", "lag"),
+    can_see=_reports_status,
+    disturbs=True,
+)

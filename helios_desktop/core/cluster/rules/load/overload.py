@@ -1,0 +1,79 @@
+"""A member applies entries more slowly than they are committed, although its log syncs take less than 50 ms."""
+
+from collections.abc import Iterator
+from itertools import pairwise
+from typing import Final
+
+from helios_desktop.core.cluster.health.writes import is_behind
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import measured_members, unchanged
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.health import Finding
+
+_FAST_SYNC_MS: Final = 50
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        synced = [one for one in report.measurements[-3:] if one.sync_ms is not None]
+        if not synced or synced[-1].is_receiving_snapshot or min(one.sync_ms or 0 for one in synced) >= _FAST_SYNC_MS:
+            continue
+        behind = unchanged(report, lambda one: one.unapplied > 0)
+        # A member that applies nothing at all has another problem, and its first step after that only catches up.
+        steps = len({one.applied_index for one in behind}) - 1
+        was_stuck = facts.incident(node, "not_applying") is not None
+        if is_behind(facts.evidence, node) and steps > was_stuck:
+            is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))
+            waiting = max(one.unapplied for one in behind)
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} applies entries too slowly, although its disk is fast: up to {count_text(waiting)} wait.",
+                evidence=report.last_report,
+                since_ns=behind[0].after_ns,
+                detail=f"{count_text(waiting)} behind",
+                value=waiting,
+                is_probable=was_stuck and is_shrinking,  # it may only be catching up
+            )
+
+
+RULE = Rule(
+    name="overload",
+    condition=_find,
+    reads="the commit index and the applied index of each member, and how long its log syncs take",
+    rank=38,
+    label="Overloaded",
+    active="{nodes} {is} {probably}overloaded",
+    resolved="{nodes} {was} {probably}overloaded{duration}",
+    why="requests arrive faster than {who} can apply them",
+    begins="Entries began to queue up",
+    ends="The queue was gone",
+    advice=(
+        Step(
+            "Look for slow requests in the log of {node} since {at}.",
+            "It names their keys and clients.",
+            ON_HOST + "{log} | grep -E 'took too long|request stats' | tail",
+        ),
+        Step("Slow down or stop the client that sends them.", "More members do not help: each applies every write."),
+    ),
+    review=(
+        Step(
+            "Find the client that sent too many or too expensive requests.",
+            "The log names their keys and clients.",
+            ON_HOST + "{log} | grep -E 'took too long|request stats'",
+        ),
+    ),
+    graphs=(
+        Graph(
+            "pending",
+            "Waiting writes",
+            "",
+            "The writes that clients sent to each member, and that it has not applied yet.",
+            lambda report: report.measurements[-1].pending,
+        ),
+        "lag",
+    ),
+    refutes="not_applying",
+    can_see=is_measured,
+    disturbs=True,
+)

@@ -1,0 +1,31 @@
+"""The log of a member shows a request that waited for 2 s, or waits of 0.5 s that last, and no line shows why."""
+
+from typing import Final
+
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+
+_STEPS: Final = (
+    Step(
+        "Check the disk{pl} and the load of {nodes} from {at} on.",
+        "etcd logs a slow disk only once a sync has ended, and only if that took more than a second.",
+        ON_HOST + "journalctl -t kernel {period}",
+    ),
+    Step("Check the network between {ends}.", "Each write needs a round trip to the leader.", "ping -c 20 {host}"),
+    Step("If it happens again, watch the cluster live.", "Its metrics show what the log does not."),
+)
+
+RULE = Rule(
+    name="slow_requests",
+    condition=lambda _facts: (),
+    reads="the log of the member, from files",
+    rank=89,
+    label="Requests wait",
+    active="requests to {nodes} are slow ({detail})",
+    resolved="requests to {nodes} were slow{duration} ({detail})",
+    why="clients have to wait, and no cause was found",
+    begins="Requests became slow",
+    ends="No more slow requests were logged",
+    advice=_STEPS,
+    review=None,
+    disturbs=True,
+)

@@ -1,0 +1,41 @@
+"""Writes are applied, but they wait for 0.5 s or more, or partly fail."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Writes
+from helios_desktop.core.model.incident import FAILED_CLUE, Clue
+from helios_desktop.core.model.sentences import members_text
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.writes.writes is Writes.SLOW:
+        nodes = tuple(sorted(facts.writes.troubled))
+        text = f"The writes of clients wait or fail on {members_text(nodes)}."
+        clues = [Clue(kind="slow_writes", node=nodes[0] if len(nodes) == 1 else "", text=text)]
+        if any(one.failed for node in nodes for one in facts.evidence.measurements(node)[-1:]):
+            clues.append(Clue(kind=FAILED_CLUE))
+        yield Finding(nodes=nodes, text=text, clues=tuple(clues))
+
+
+RULE = Rule(
+    name="slow_writes",
+    condition=_find,
+    reads="the indices and revisions of the members, and the writes that wait or fail",
+    mixin_alerts=("etcdHighNumberOfFailedProposals", "etcdGRPCRequestsSlow"),
+    scope=Scope.EFFECT,
+    rank=93,
+    label="Writes wait",
+    active="writes are slow{duration}",
+    resolved="writes were slow{duration}",
+    why="clients have to wait, and no cause was found",
+    begins="Writes became slow",
+    ends="They were fast again",
+    advice=(
+        Step("Check the load and the disk{pl} of {nodes}.", "", ON_HOST + "iostat -x 1"),
+        Step("Look for slow requests in the log from {at} on."),
+    ),
+    review=(Step("Look for slow requests in the log of {node}.", command=ON_HOST + "{log}"),),
+    graphs=("commit_rate",),
+)

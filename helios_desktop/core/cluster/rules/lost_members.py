@@ -1,0 +1,93 @@
+"""What the rules about lost and restarted members have in common."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.rules.clues import LOST_CLUE
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
+from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
+from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
+from helios_desktop.core.model.timestamps import NS
+
+JUST_NOW_NS: Final = 3 * NS
+"""For this long, a restart is a finding."""
+SETTLED_NS: Final = 7 * NS
+"""After this time without a report, none is merely late."""
+AT_ONCE_NS: Final = 3 * NS
+"""Members that are known to be lost further apart than this were not lost by one event."""
+
+
+def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
+    """Return the changes of one kind that were seen within that time, oldest first; by default of all members."""
+    since_ns = facts.now_ns - within_ns
+    return [one for one in facts.state.changes if one.kind == kind and one.at_ns > since_ns and node in ("", one.node)]
+
+
+def is_awaited(facts: Facts, node: str) -> bool:
+    """Return whether a member has never run: its cluster says so, or it was added and has never responded."""
+    if node not in facts.members:
+        return False
+    added = [one.at_ns for one in facts.state.changes if one.kind == "added" and one.node == node]
+    if not added or facts.members[node].reachability is not Reachability.UNREACHABLE or node in facts.evidence.valid:
+        return not facts.state.members[node].is_started
+    spans = (span for span in facts.state.role_spans.get(node, ()) if span.since_ns >= added[-1])
+    return all(span.reachability is not Reachability.REACHABLE for span in spans)
+
+
+def lost_members(facts: Facts, reachability: Reachability = Reachability.UNREACHABLE) -> Iterator[MemberHealth]:
+    """Yield the members that were started and are lost in this way."""
+    if facts.evidence.duplicates:
+        return  # each report can be about the wrong member
+    for node, member in facts.members.items():
+        if member.reachability is reachability and not is_awaited(facts, node):
+            yield member
+
+
+def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Clue | None = None) -> Finding:
+    """Return a finding about a lost member. `clue` is what shows the cause, beside what shows that it is lost."""
+    reason = member.reason or Reason(text, Health.DEGRADED)
+    clues = (Clue(kind=LOST_CLUE, node=member.id, text=reason.text, message=reason.evidence),)
+    return Finding(
+        nodes=(member.id,),
+        text=text,
+        evidence=reason.evidence,
+        since_ns=member.since_ns,
+        is_probable=is_probable,
+        clues=clues if clue is None else (replace(clue, node=member.id, text=text), *clues),
+    )
+
+
+def is_closed(observer: ObserverState) -> bool:
+    """Return whether the server has closed the connection, or refuses it. The system does so if a process ends."""
+    return observer.is_refused or (observer.phase not in RECEIVING and observer.cause is Cause.SERVER_CLOSED)
+
+
+def is_silent(observer: ObserverState, now_ns: int) -> bool:
+    """Return whether a connection to the server is open, on which nothing arrives."""
+    if observer.cause is Cause.NO_RESPONSE:
+        return True
+    if observer.capabilities.is_own_process:
+        return False  # its source tests whether the machine accepts connections
+    if observer.cause in (Cause.SILENT, Cause.TIMEOUT):
+        return True
+    waited_ns = now_ns - (observer.since_ns or 0)
+    is_waiting = observer.phase is not Phase.BACKOFF and waited_ns > observer.capabilities.contact_timeout_ns
+    return is_waiting and now_ns - (observer.last_ns or 0) > SETTLED_NS
+
+
+def with_votes(incident: Incident, state: ClusterState) -> Incident:
+    """Return the incident with the present votes if they are fewer, unless a later incident has taken them."""
+    health, votes = state.health, state.health.votes
+    if votes is None or (incident.votes is not None and votes.left >= incident.votes.left):
+        return incident
+    lost_ns = {node: one.since_ns or state.now_ns for node, one in health.members.items() if one.is_lost}
+    own_ns = max((lost_ns[node] for node in incident.nodes if node in lost_ns), default=incident.since_ns)
+    if incident.nodes and max(lost_ns.values(), default=0) > own_ns + AT_ONCE_NS:
+        return incident
+    # Members without a log may be down as well, unless there is a leader.
+    is_known = not incident.is_logged or health.has_leader or votes.left < votes.quorum
+    return replace(incident, votes=votes) if is_known else incident

@@ -1,0 +1,54 @@
+"""A member has been a learner for a minute, and has caught up. This is only a note."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step, takes_part
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+
+CAUGHT_UP_NS: Final = 60 * NS
+"""Many tools promote a learner by themselves, so that is only suggested after this time."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, observer in facts.evidence.valid.items():
+        role, known = observer.report.role, facts.state.nodes.get(node)
+        if role is None or role.value is not Role.LEARNER or facts.now_ns - role.at_ns < CAUGHT_UP_NS:
+            continue
+        has_caught_up = known is not None and known.lag is not None and known.lag <= IN_FLIGHT_LAG
+        # A burst of writes does not take the note back.
+        if takes_part(facts, node) and (has_caught_up or facts.incident(node, "caught_up")):
+            text = f"{node} is a learner that has caught up, and can be promoted."
+            yield Finding(
+                nodes=(node,), text=text, level=Health.HEALTHY, evidence=role.observation, since_ns=role.at_ns
+            )
+
+
+RULE = Rule(
+    name="caught_up",
+    condition=_find,
+    reads="the role and the lag of each member",
+    scope=Scope.CONDITION,
+    rank=70,
+    label="Can be promoted",
+    active="{nodes} {has} caught up, and can be promoted",
+    resolved="{nodes} {was} ready to be promoted",
+    why="a learner has the data, but no vote",
+    begins="The learner joined",
+    ends="It was no longer waiting for promotion",
+    advice=(
+        Step(
+            "Promote {node}.",
+            "Until then it has no vote, and does not add to the failure tolerance.",
+            link=procedures.CHANGE_MEMBERS,
+        ),
+    ),
+    review=(),
+    graphs=("lag",),
+    is_planned=True,
+)

@@ -1,0 +1,40 @@
+"""Two processes claim one member id: one configuration error, not a stream of role changes."""
+
+from collections import Counter
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.state import NOT_CONNECTED
+from helios_desktop.core.model.health import Finding
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    nodes = set(facts.evidence.duplicates)
+    if (incident := facts.incident(cause="duplicate_id")) is not None:
+        # Both can be followers for a while, which looks like one member with two addresses.
+        claims = Counter(one.node for one in facts.state.observers.values() if one.phase not in NOT_CONNECTED)
+        nodes.update(node for node in incident.nodes if claims[node] > 1)
+    if nodes:
+        text = "This is a configuration error. Until it is fixed, the health of the cluster is uncertain."
+        yield Finding(nodes=tuple(sorted(nodes)), text=text)
+
+
+RULE = Rule(
+    name="duplicate_id",
+    condition=_find,
+    reads="the id, the role and the member list that each address reports",
+    scope=Scope.CONDITION,
+    rank=4,
+    label="Duplicate id",
+    active="two members claim the id {nodes}",
+    resolved="two members claimed the id {nodes}{duration}",
+    why="two processes are configured with one id, so what is known about that member is uncertain",
+    begins="A second process claimed the id",
+    ends="Only one was left",
+    advice=(
+        Step("Find out which processes use the id of {node}.", command="{etcdctl} member list -w table"),
+        Step("Give one of them a different id.", "Until then, reports about {node} are uncertain."),
+    ),
+    review=(Step("Check that each member has a unique id.", command="{etcdctl} member list -w table"),),
+)

@@ -1,0 +1,42 @@
+"""Members were dropped from the list without the consent of a quorum, as by `--force-new-cluster`."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    text = "No quorum agreed to the new member list. Writes that only the dropped members had are lost."
+    for change in facts.state.changes:
+        if change.kind == "dropped" and change.node in facts.members:
+            # The members were mostly lost long before, which is when the incident began.
+            clues = (Clue(kind="forced_cluster", at_ns=change.at_ns, text=text),)
+            yield Finding(
+                nodes=(change.node,), text=text, since_ns=change.at_ns, severity=Severity.CRITICAL, clues=clues
+            )
+
+
+RULE = Rule(
+    name="forced_cluster",
+    condition=_find,
+    reads="the member lists",
+    rank=6,
+    label="Dropped",
+    active="a new cluster was forced, without {nodes}",
+    resolved="a new cluster was forced, without {nodes}",
+    why="a member was started with the option that forces a new cluster",
+    begins="The member list shrank",
+    ends="",
+    advice=(
+        Step("Do not start the dropped members with their old data.", "They could form a second cluster."),
+        Step("Back up each member into a new file, including the dropped ones.", link=procedures.BACK_UP),
+        Step("Remove the option that forced the cluster,", "or the next restart drops all members again."),
+        Step("Then add the other members again, one at a time.", link=procedures.CHANGE_MEMBERS),
+    ),
+    review=None,
+)

@@ -1,0 +1,50 @@
+"""Members disagree on the member list for 6 s, which is longer than a change takes to spread (Raft paper §6)."""
+
+from collections.abc import Iterator
+from itertools import combinations
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+
+_GRACE_NS: Final = 6 * NS
+"""A member list can be requested less often than the status."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.incident(cause="split_brain") is not None:
+        return  # that says it already
+    reports = {node: observer.report for node, observer in facts.evidence.valid.items()}
+    lists = [(node, report.members) for node, report in reports.items() if report.members is not None]
+    grace_ns = facts.evidence.paced(_GRACE_NS)
+    for (node, first), (other, second) in combinations(lists, 2):
+        disputed = {one.member_id or one.id for one in first.value} ^ {one.member_id or one.id for one in second.value}
+        since_ns = max(first.at_ns, second.at_ns)
+        if disputed and min(reports[node].reported_ns, reports[other].reported_ns) >= since_ns + grace_ns:
+            names = sorted({one.id for one in (*first.value, *second.value) if (one.member_id or one.id) in disputed})
+            text = f"{node} and {other} disagree on {members_text(names)}, and so on the quorum."
+            yield Finding(text=text, level=Health.HEALTHY, evidence=second.observation, since_ns=since_ns)
+            return
+
+
+RULE = Rule(
+    name="member_lists_differ",
+    condition=_find,
+    reads="the member list of each member",
+    scope=Scope.CONDITION,
+    rank=66,
+    label="Member lists differ",
+    active="the member lists differ",
+    resolved="the member lists differed{duration}",
+    why="a membership change has not reached all of them",
+    begins="The lists began to differ",
+    ends="They were the same again",
+    advice=(
+        Step("Compare the member lists.", command="{etcdctl} member list -w table"),
+        Step("Check the lag of the member that differs,", "and whether it was removed without being stopped."),
+    ),
+    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
+)

@@ -1,0 +1,81 @@
+"""Members are added or removed."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.state import MemberChange
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.series_limits import CHANGE_PAUSE_NS, PLANNED_NS
+from helios_desktop.core.model.timestamps import NS
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    waiting = [one for one in changes(facts, "added", PLANNED_NS) if is_awaited(facts, one.node)]
+    recent = [*waiting, *changes(facts, "added", CHANGE_PAUSE_NS), *changes(facts, "removed", CHANGE_PAUSE_NS)]
+    if not recent:
+        return
+    incident = facts.incident(cause="membership_change")
+    since_ns = min(one.at_ns for one in recent) if incident is None else incident.since_ns
+    phrases, marks = [], list[Clue]()
+    for kind in ("removed", "added"):
+        found = changes(facts, kind, facts.now_ns - since_ns + NS)
+        marks += (_mark(facts, one, number) for number, one in enumerate(found))
+        if names := sorted({one.node for one in found}):
+            are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
+            role = " as a learner" if len(names) == 1 else " as learners"
+            phrases.append(f"{members_text(names)} {kind}{role * are_learners}")
+    text = "The member list was changed."
+    if waiting:
+        text = f"{waiting[0].node} is not participating yet."
+    level = Health.DEGRADED if waiting else Health.HEALTHY
+    clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text), *marks]
+    for node in sorted({one.node for one in recent} & facts.evidence.valid.keys()):
+        if any(one.is_receiving_snapshot for one in facts.evidence.measurements(node)):
+            shown, report = f"{node} gets the data as a snapshot.", facts.evidence.valid[node].report
+            clues.append(Clue(kind="membership_change:snapshot", node=node, text=shown, message=report.measured))
+    yield Finding(text=text, level=level, since_ns=since_ns, detail=", ".join(phrases), clues=tuple(clues))
+
+
+def _mark(facts: Facts, change: MemberChange, number: int) -> Clue:
+    """Return the mark of a change. A new member has its name only once it has started, and then replaces the mark."""
+    member = facts.state.members.get(change.node)
+    return Clue(
+        kind=f"membership_change:{change.kind}:{number}",
+        at_ns=change.at_ns,
+        mark=f"{change.node} was {change.kind}",
+        value=float(member is not None and member.is_started),
+    )
+
+
+def _was_learner(facts: Facts, node: str, since_ns: int) -> bool:
+    spans = facts.state.role_spans.get(node, ())
+    return any(span.role is Role.LEARNER and span.since_ns >= since_ns - CHANGE_PAUSE_NS for span in spans)
+
+
+RULE = Rule(
+    name="membership_change",
+    condition=_find,
+    reads="the member lists",
+    scope=Scope.CONDITION,
+    rank=12,
+    label="Membership change",
+    active="the membership is changing ({detail})",
+    resolved="the membership changed ({detail})",
+    why="the cluster agreed on a new member list: {detail}",
+    begins="",
+    ends="",
+    advice=(
+        Step(
+            "Start each new member before the next change.",
+            "Unless it is a learner, it already counts towards the quorum.",
+            "{etcdctl} member list -w table",
+        ),
+    ),
+    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
+    is_planned=True,
+)

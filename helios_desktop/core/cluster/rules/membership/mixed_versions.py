@@ -1,0 +1,92 @@
+"""Members run different versions, and none was restarted for an hour. If only the patch level differs, it is a note."""
+
+import re
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+
+_UPGRADE_NS: Final = 3_600 * NS
+"""An upgrade restarts the next member within this time, even if it first drains and reboots the machine."""
+_VERSION: Final = re.compile(r"v?([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})")
+
+
+def _versions(facts: Facts) -> dict[str, tuple[int, ...]]:
+    statuses = {node: status for node in facts.members if (status := facts.evidence.status(node)) is not None}
+    matches = {node: _VERSION.match(status.version) for node, status in sorted(statuses.items())}
+    return {node: tuple(map(int, match.groups())) for node, match in matches.items() if match}
+
+
+def _running_since_ns(facts: Facts, node: str) -> int:
+    """Return a time since which the process has certainly run. Without its uptime, that is the time of connecting."""
+    observer = facts.evidence.valid[node]
+    started = observer.report.started_ns
+    is_current = started is not None and started.at_ns >= (observer.opened_ns or 0)
+    return started.value if started and is_current else observer.opened_ns or facts.now_ns
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    versions = _versions(facts)
+    if len(set(versions.values())) < 2:
+        return
+    # A member that is down may be getting its upgrade.
+    is_upgrading = len(versions) < len(facts.members) and any(
+        member.is_lost and facts.now_ns - (member.since_ns or 0) < _UPGRADE_NS for member in facts.members.values()
+    )
+    is_upgrading |= facts.now_ns - max(_running_since_ns(facts, node) for node in versions) < _UPGRADE_NS
+    if is_upgrading and facts.incident(cause="mixed_versions") is None:
+        return
+    names = {node: ".".join(map(str, version)) for node, version in sorted(versions.items(), key=lambda one: one[1])}
+    groups = {name: [node for node in names if names[node] == name] for name in names.values()}
+    oldest, newest = min(versions.values()), max(versions.values())
+    yield Finding(
+        nodes=tuple(node for node, version in versions.items() if version != newest),
+        text=f"The versions differ: {'; '.join(f'{name} on {members_text(on)}' for name, on in groups.items())}.",
+        # The cluster keeps to the protocol of its oldest minor version, and etcd supports that only for an upgrade.
+        level=Health.HEALTHY if oldest[:2] == newest[:2] else Health.DEGRADED,
+        detail=" and ".join(groups),
+        clues=tuple(
+            Clue(
+                kind=f"mixed_versions:{name}",
+                text=f"{on[0]} reports the version {name}.",
+                message=facts.evidence.valid[on[0]].report.last_report,
+            )
+            for name, on in groups.items()
+        ),
+    )
+
+
+RULE = Rule(
+    name="mixed_versions",
+    condition=_find,
+    reads="the version and the uptime of each member",
+    scope=Scope.CONDITION,
+    rank=65,
+    label="Older version",
+    active="members run different versions ({detail})",
+    resolved="members ran different versions{duration} ({detail})",
+    why="an upgrade is not finished, so the cluster has only the features and the fixes of its oldest member",
+    begins="The versions were found to differ",
+    ends="All members had the same version",
+    advice=(
+        Step("Compare the versions of all members.", command="{etcdctl} endpoint status --cluster -w table"),
+        Step(
+            "Back up the data into a new file.",
+            "Once all members have a new minor version, there is no easy way back.",
+            link=procedures.BACK_UP,
+        ),
+        Step("Upgrade {nodes}, or roll the others back.", "Restart only one member at a time."),
+    ),
+    review=(
+        Step(
+            "Check that all members run the intended version.", command="{etcdctl} endpoint status --cluster -w table"
+        ),
+    ),
+    can_see=lambda facts, _node: _versions(facts).keys() >= facts.evidence.observers.keys(),
+)

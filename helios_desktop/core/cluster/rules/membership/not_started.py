@@ -1,0 +1,38 @@
+"""A member was added at least a minute ago, and has never run."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
+from helios_desktop.core.cluster.rules.rule import Rule, Step
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.series_limits import PLANNED_NS
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, listed in facts.state.members.items():
+        if is_awaited(facts, node) and not changes(facts, "added", PLANNED_NS, node):
+            text = f"{node} is in the member list, but has never responded."
+            yield Finding(
+                nodes=(node,), text=text, since_ns=facts.members[node].since_ns, is_probable=listed.is_started
+            )
+
+
+RULE = Rule(
+    name="not_started",
+    condition=_find,
+    reads="the member lists",
+    rank=14,
+    label="Not started",
+    active="{nodes} {was} added, but {has} {probably}not been started",
+    resolved="{nodes} {was} added, but {probably}not started{duration}",
+    why="the quorum has to count a new voter even before its first start",
+    begins="The member was added",
+    ends="The member joined",
+    advice=(
+        Step("Start the new member.", "Unless it is a learner, it already counts towards the quorum."),
+        Step("If it was added by mistake, remove it again.", link=procedures.CHANGE_MEMBERS),
+    ),
+    review=(Step("Check that the member list is the intended one.", command="{etcdctl} member list -w table"),),
+)

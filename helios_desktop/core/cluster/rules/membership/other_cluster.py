@@ -1,0 +1,44 @@
+"""An address of this connection belongs to another cluster than the others. Its reports are ignored."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.sentences import members_text
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    others = {name: one.other_cluster for name, one in facts.state.observers.items() if one.other_cluster is not None}
+    if others:
+        names, first = members_text(list(others)), next(iter(others.values()))
+        yield Finding(
+            text=f"These addresses belong to a different cluster from the others, and are ignored: {names}.",
+            evidence=first.observation,
+            since_ns=first.at_ns,
+            detail=names,
+        )
+
+
+RULE = Rule(
+    name="other_cluster",
+    condition=_find,
+    reads="the cluster id that each address reports",
+    scope=Scope.CONDITION,
+    rank=60,
+    label="Another cluster",
+    active="another cluster responds at {detail}",
+    resolved="another cluster responded at {detail}",
+    why="the addresses of this connection belong to more than one cluster",
+    begins="Another cluster id was reported",
+    ends="It was no longer reported",
+    advice=(
+        Step("Remove the address from this connection.", "Each cluster needs a connection of its own."),
+        Step(
+            "If it should be the same cluster, check how its members were started.",
+            "One that was started as a new cluster never joins another one.",
+            "{etcdctl} endpoint status -w json",
+        ),
+    ),
+    review=(Step("Check that each address of this connection belongs to the intended cluster."),),
+)

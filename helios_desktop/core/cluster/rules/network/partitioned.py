@@ -1,0 +1,49 @@
+"""The process of a member runs, but is cut off from the others."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.probable_cause import in_hindsight
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.health import Finding, Reachability
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts, Reachability.PARTITIONED):
+        yield loss(
+            member, f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
+        )
+    yield from in_hindsight(facts, "partitioned")
+
+
+RULE = Rule(
+    name="partitioned",
+    condition=_find,
+    reads="the contact between the leader and each member, and the member's own role",
+    mixin_alerts=("etcdNoLeader",),
+    rank=30,
+    label="Partitioned",
+    active="{nodes} {is} {probably}partitioned",
+    resolved="{nodes} {was} {probably}partitioned{duration}",
+    why="{who} {is} running, but {probably}cut off from at least one other member",
+    begins="{nodes} lost contact",
+    ends="{nodes} took part again",
+    advice=(
+        Step(
+            "Check the network from {host} to {peers},",
+            "in both directions: firewall rules, routes, a switch.",
+            ON_HOST + "nft list ruleset; ip route",
+        ),
+        Step("Do not restart {nodes}.", "A running member catches up on its own."),
+    ),
+    review=(
+        Step(
+            "Check what changed in the network at {at},",
+            "such as a firewall rule, a route or a switch.",
+            ON_HOST + "journalctl {period}",
+        ),
+    ),
+    graphs=("lag",),
+    is_about_network=True,
+)

@@ -1,0 +1,90 @@
+"""A member was restarted three times within 5 min, and never ran for more than 2 min in between.
+
+Only its log shows how a process ended. There, a clean shutdown does not count; without it, the cause is probable.
+"""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import changes
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.state import MemberChange
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, RESTART_PAUSE_NS
+from helios_desktop.core.model.timestamps import NS
+
+_STEADY_NS: Final = 20 * NS
+"""The loop is over when the member has run for this long, and for twice the time between its restarts, if that is
+within `RESTART_PAUSE_NS`."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, member in facts.members.items():
+        restarts = _last_series(changes(facts, "restarted", CRASH_LOOP_NS, node))
+        if len(restarts) < CRASH_LOOP_RESTARTS:
+            continue
+        first, last = restarts[0], restarts[-1]
+        interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
+        enough_until_ns = restarts[-CRASH_LOOP_RESTARTS].at_ns + CRASH_LOOP_NS
+        lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), RESTART_PAUSE_NS, enough_until_ns - last.at_ns)
+        is_down_again = member.is_lost and (member.since_ns or facts.now_ns) - last.at_ns <= RESTART_PAUSE_NS
+        if is_down_again or facts.now_ns - last.at_ns < lingers_ns:
+            count = len(restarts)
+            text = f"{node} was restarted {count} times within {CRASH_LOOP_NS // NS // 60} minutes."
+            detail = f"{count} restarts"
+            yield Finding(
+                nodes=(node,),
+                text=text,
+                since_ns=first.after_ns,
+                detail=detail,
+                value=count,
+                lingers_ns=lingers_ns,
+                is_probable=True,
+            )
+
+
+def _last_series(restarts: list[MemberChange]) -> list[MemberChange]:
+    """Return the restarts since the member last kept running."""
+    for index in range(len(restarts) - 1, 0, -1):
+        if restarts[index].after_ns - restarts[index - 1].at_ns > RESTART_PAUSE_NS:
+            return restarts[index:]
+    return restarts
+
+
+RULE = Rule(
+    name="crash_loop",
+    condition=_find,
+    reads="the uptime of each member",
+    rank=10,
+    label="Crash loop",
+    active="{nodes} {is} {probably}in a crash loop ({detail})",
+    resolved="{nodes} {was} {probably}in a crash loop{duration} ({detail})",
+    why="the process{es} of {who} exited repeatedly",
+    begins="The process exited for the first time",
+    ends="It kept running",
+    advice=(
+        Step(
+            "Read the log of {nodes} before each restart, from {at} on.",
+            "Look for `panic` and `fatal`.",
+            ON_HOST + "{log}",
+        ),
+        Step(
+            "Check the system log of {host} for out-of-memory kills.",
+            command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",
+        ),
+        Step("Check whether its disk is full, or a liveness probe is restarting it.", command=ON_HOST + "df -h"),
+    ),
+    doubt="Restarts on purpose look the same.",
+    review=(
+        Step(
+            "Read the log of {node} before each restart.",
+            "Look for `panic` and `fatal`.",
+            ON_HOST + "{log}",
+        ),
+        Step(
+            "Check the system log for out-of-memory kills.",
+            command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",
+        ),
+    ),
+)

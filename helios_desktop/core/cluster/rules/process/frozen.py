@@ -1,0 +1,61 @@
+"""The process of a member exists, but does nothing. A machine that is cut off from everyone can look the same."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import is_silent, loss, lost_members
+from helios_desktop.core.cluster.rules.probable_cause import in_hindsight
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts):
+        observer = facts.evidence.observers.get(member.id)
+        # A process that is starting does not respond either.
+        if observer is not None and is_silent(observer, facts.now_ns) and not _was_refused(facts, member.id):
+            yield loss(
+                member,
+                f"{member.id} does not refuse connections, but does not respond.",
+                is_probable=True,
+                clue=Clue(kind="frozen", message=observer.changed if observer.cause else None),
+            )
+    yield from in_hindsight(facts, "frozen")
+
+
+def _was_refused(facts: Facts, node: str) -> bool:
+    incident = facts.incident(node, "stopped") or facts.incident(node, "crash_loop")
+    return incident is not None and incident.back_ns is None and facts.evidence.capabilities.is_own_process
+
+
+RULE = Rule(
+    name="frozen",
+    condition=_find,
+    reads="the contact between the leader and each member, and the monitor's own connections",
+    rank=24,
+    label="Frozen",
+    active="{nodes} {is} {probably}frozen",
+    resolved="{nodes} {was} {probably}frozen{duration}",
+    why="the process{es} of {who} {is} {probably}frozen, but {has} not exited",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
+    advice=(
+        Step(
+            "Check whether {host} responds,", "and whether it is swapping or its disk is hung.", ON_HOST + "vmstat 1 5"
+        ),
+        Step(
+            "Check whether the process of {nodes} is paused.",
+            "Its state is T if it is paused, and D if it is waiting for a disk.",
+            ON_HOST + "ps -eo stat,pid,comm | grep '^[TD]'",
+        ),
+        Step("If only the process hangs, restart it.", "Its data is on disk."),
+    ),
+    review=(
+        Step(
+            "Check what paused the process on {host},",
+            "such as swapping, a snapshot or a migration of the machine.",
+            ON_HOST + "journalctl {period}",
+        ),
+    ),
+)

@@ -1,0 +1,104 @@
+"""A member is within 150 of its limit of open files, where etcd stops accepting clients. From 80 % on, it is a note."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import measured_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Scope, Step
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import count_text
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.report import RESERVED_FILES, Measurement, MemberReport
+
+_NEAR_PERCENT: Final = 80
+"""From here on, etcd warns in its log."""
+_FAR_PERCENT: Final = 70
+"""Below this, it is resolved."""
+
+
+def limit_text(name: str, latest: Measurement) -> str:
+    """Return a sentence if a member is at its limit, otherwise ""."""
+    if not latest.is_at_file_limit:
+        return ""
+    return f"{name} has {_counts(latest)} open files, and the last {RESERVED_FILES} are not for clients."
+
+
+def _counts(latest: Measurement) -> str:
+    return f"{count_text(latest.open_files or 0)} of {count_text(latest.max_open_files or 0)}"
+
+
+def _percent(report: MemberReport) -> float | None:
+    latest = report.measurements[-1]
+    return (
+        None
+        if latest.open_files is None or not latest.max_open_files
+        else 100 * latest.open_files / latest.max_open_files
+    )
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        latest, percent = report.measurements[-1], _percent(report) or 0
+        text = limit_text(node, latest)
+        if text or percent >= (_FAR_PERCENT if facts.incident(node, "open_files") else _NEAR_PERCENT):
+            yield Finding(
+                nodes=(node,),
+                text=text or f"{node} has {_counts(latest)} open files.",
+                level=Health.DEGRADED if text else Health.HEALTHY,
+                evidence=report.measured,
+                since_ns=latest.at_ns,
+                detail="new clients have to wait" if text else _counts(latest),
+                value=latest.open_files,
+                # The clients that are connected go on, but none of them can be restarted.
+                severity=Severity.CRITICAL if text else None,
+            )
+
+
+def _counts_files(facts: Facts, node: str) -> bool:
+    """A process that cannot open another file cannot count them either."""
+    return any(one.open_files is not None for one in facts.evidence.measurements(node)[-1:])
+
+
+RULE = Rule(
+    name="open_files",
+    condition=_find,
+    reads="how many files and connections each member has open, and its limit",
+    scope=Scope.CONDITION,
+    rank=61,
+    label="Many open files",
+    active="{nodes} {is} running out of open files ({detail})",
+    resolved="{nodes} {was} running out of open files{duration}",
+    why="each connection to {who} needs a file descriptor, and close to the limit no new client is accepted",
+    begins="The open files came close to the limit",
+    ends="There were enough free file descriptors again",
+    advice=(
+        Step(
+            "Find the client that has the most connections to {node}, and restart it.",
+            "It probably opens new ones without closing the old ones.",
+            ON_HOST + "ss -Htn state established sport = :{port} | tr -s ' ' | cut -d' ' -f4 | grep -o '.*:'"
+            " | sort | uniq -c | sort -n | tail",
+        ),
+        Step(
+            "If the clients need that many connections, raise the limit, and restart the members one at a time.",
+            "With systemd, it is LimitNOFILE.",
+            ON_HOST + "systemctl show {unit} -p LimitNOFILESoft",
+        ),
+    ),
+    review=(
+        Step(
+            "Check which client was restarted or updated at {at}.", "A client that leaks connections will do so again."
+        ),
+    ),
+    graphs=(
+        Graph(
+            "open_files",
+            "Open files",
+            "%",
+            "How much of its limit of open files each member uses. Each connection counts as a file.",
+            _percent,
+            high=_NEAR_PERCENT,
+        ),
+    ),
+    can_see=_counts_files,
+)

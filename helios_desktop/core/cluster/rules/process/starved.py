@@ -1,0 +1,79 @@
+"""A member responds 125 ms late even to requests that need no disk, so it probably gets too little CPU time."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.health.writes import is_starved
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import measured_members, start_ns
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.model.formatting import latency_text, two_digits
+from helios_desktop.core.model.health import Finding
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        # A lack of processor time does not explain lost links.
+        if is_starved(facts.evidence, node) and not (facts.members[node].is_lost and facts.evidence.is_cut_off(node)):
+            recent = report.measurements[-3:]
+            delay_ms = two_digits(max(one.delay_ms for one in recent))
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} responds up to {latency_text(delay_ms)} later than the network explains.",
+                evidence=report.measured,
+                since_ns=start_ns(recent),
+                is_probable=True,
+                detail=f"responses {latency_text(delay_ms)} late",
+                value=delay_ms,
+            )
+
+
+RULE = Rule(
+    name="starved",
+    condition=_find,
+    reads="how long each member takes to send its status and its metrics",
+    rank=26,
+    label="Starved",
+    active="{nodes} {is} {probably}starved of CPU",
+    resolved="{nodes} {was} {probably}starved of CPU{duration}",
+    why="{who} {probably}get{s} too little CPU time, and {is} late even without using the disk",
+    begins="The delays began",
+    ends="The delays ended",
+    advice=(
+        Step(
+            "Check the load on {host},",
+            "and whether it is swapping or has CPU steal time.",
+            ON_HOST + "vmstat 1 5",
+        ),
+        Step(
+            "Check whether a CPU limit is throttling {nodes}.",
+            "In a container, check nr_throttled.",
+            ON_HOST + "cat /sys/fs/cgroup/cpu.stat",
+        ),
+        Step(
+            "If {node} is leader, transfer leadership in the meantime.",
+            "Each write waits for the leader.",
+            link=procedures.MOVE_LEADER,
+        ),
+    ),
+    review=(
+        Step("Check what else was running on the affected machine.", command=ON_HOST + "journalctl {period}"),
+        Step(
+            "Check whether a CPU limit throttled {nodes}.",
+            "In a container, check nr_throttled.",
+            ON_HOST + "cat /sys/fs/cgroup/cpu.stat",
+        ),
+    ),
+    graphs=(
+        Graph(
+            "response_delay",
+            "Response delay",
+            "ms",
+            "How much longer each member takes to send its metrics than the network explains.",
+            lambda report: report.measurements[-1].delay_ms,
+            high=125.0,
+        ),
+    ),
+    can_see=is_measured,
+    disturbs=True,
+)

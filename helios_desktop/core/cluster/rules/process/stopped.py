@@ -1,0 +1,137 @@
+"""The process of a member has ended, or was restarted."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import (
+    JUST_NOW_NS,
+    SETTLED_NS,
+    changes,
+    is_closed,
+    is_silent,
+    loss,
+    lost_members,
+)
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant
+from helios_desktop.core.cluster.state import ObserverState
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.observation import RECEIVING, Phase
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    observers = facts.evidence.observers
+    voters = [observers.get(node) for node in facts.evidence.voters]
+    if voters and all(one is not None and one.capabilities.is_own_process and one.is_refused for one in voters):
+        yield Finding(
+            nodes=tuple(sorted(facts.evidence.voters)),
+            text="All members refuse connections. A firewall that rejects them would look the same.",
+            level=Health.CRITICAL,
+            since_ns=max(one.report.reported_ns for one in voters if one is not None) or None,
+            is_probable=True,
+            clues=(Clue(kind="stopped", text="All members refuse connections."),),  # a restart can end the doubt
+        )
+        return
+    for member in lost_members(facts):
+        node, observer = member.id, observers.get(member.id)
+        if observer is None:
+            continue
+        if observer.report.stopped is not None:
+            yield loss(
+                member,
+                f"The gateway of {node} reports that it is stopped.",
+                clue=Clue(kind="stopped:reported", message=observer.report.stopped),
+            )
+        elif is_closed(observer) or _is_retrying(facts, node, observer):
+            yield loss(
+                member,
+                f"{node} refuses connections.",
+                is_probable=True,
+                clue=Clue(kind="stopped", message=observer.changed),
+            )
+        elif _has_no_status(observer):
+            yield loss(
+                member,
+                f"The gateway of {node} responds, but has no status of it.",
+                is_probable=True,
+                clue=Clue(kind="stopped"),
+            )
+    for change in changes(facts, "restarted", JUST_NOW_NS):
+        # A member that was removed and added again is a new process, too.
+        if change.node in facts.members and not facts.evidence.has_joined(change.node, facts.now_ns - change.after_ns):
+            text = f"{change.node} was restarted."
+            restart = observers[change.node].report.restart if change.node in observers else None
+            shown = f"{change.node} has a new process. Its uptime was reset."
+            clue = Clue(
+                kind="stopped:note", node=change.node, text=shown, message=restart.observation if restart else None
+            )
+            yield Finding(
+                nodes=(change.node,), text=text, level=Health.HEALTHY, since_ns=change.after_ns, clues=(clue,)
+            )
+
+
+def _is_retrying(facts: Facts, node: str, observer: ObserverState) -> bool:
+    """Return whether the next attempt to connect is under way, so that the last result still counts."""
+    is_connecting = observer.phase not in {*RECEIVING, Phase.BACKOFF} and not is_silent(observer, facts.now_ns)
+    return is_connecting and facts.incident(node, "stopped") is not None
+
+
+def _has_no_status(observer: ObserverState) -> bool:
+    is_separate = observer.phase in RECEIVING and not observer.capabilities.is_own_process
+    return is_separate and (observer.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
+
+
+_START: Final = Step("Start {nodes}.")
+_READ_LOG: Final = Step("Look in the log of {host} for why it stopped, around {at}.")
+_FIND_EXIT: Final = Step(
+    "Find out whether its process or its machine ended, around {at}.",
+    "The journal of its service has the signal or the exit code, unless the machine went down.",
+    ON_HOST + "{log}",
+)
+_FIND_CRASH: Final = Step(
+    "Find out what ended its process, around {at}.",
+    "The journal of its service has the signal or the exit code.",
+    ON_HOST + "{log}",
+)
+_FIND_KILL: Final = Step(
+    "Check the system log of {host} for an out-of-memory kill.",
+    command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the present boot
+)
+
+
+def _variant(incident: Incident) -> Variant:
+    reported = {one.node for one in incident.clues if one.kind == "stopped:reported"}
+    if reported and reported >= set(incident.nodes):
+        why = "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported"
+        return Variant(why, (_START, _READ_LOG), (_READ_LOG,))
+    if not incident.detail or len(incident.nodes) != 1:
+        return Variant()
+    why = "the process of {who} ended ({detail})"
+    if "crashed" in incident.detail:  # so its machine stayed up
+        return Variant(why, (_START, _FIND_CRASH, _FIND_KILL), (_FIND_CRASH, _FIND_KILL))
+    return Variant(why)
+
+
+RULE = Rule(
+    name="stopped",
+    condition=_find,
+    reads="the contact between the leader and each member, its uptime, and the monitor's own connections",
+    mixin_alerts=("etcdMembersDown",),
+    rank=20,
+    label="Stopped",
+    active="{nodes} {is} {probably}stopped",
+    resolved="{nodes} {was} {probably}stopped{duration} ({detail})",
+    is_detail_of_one=True,
+    why="the process{es} of {who} {probably}ended, or {its} machine{pl} went down",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
+    advice=(_START, _FIND_EXIT, _FIND_KILL),
+    variant=_variant,
+    doubt="If the process is running, a firewall is rejecting its connections.",
+    review=(
+        _FIND_EXIT,
+        Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
+        _FIND_KILL,
+    ),
+)

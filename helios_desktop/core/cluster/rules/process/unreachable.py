@@ -1,0 +1,40 @@
+"""A member takes no part in the cluster, and nothing shows why."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.health import Finding
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for member in lost_members(facts):
+        text = f"{member.id} does not respond to the others: it is down, or cut off from them."
+        yield loss(member, text)
+
+
+RULE = Rule(
+    name="unreachable",
+    condition=_find,
+    reads="the contact between the leader and each member",
+    mixin_alerts=("etcdMembersDown",),
+    rank=45,
+    label="Unreachable",
+    active="{nodes} {is} unreachable",
+    resolved="{nodes} {was} unreachable{duration}",
+    why="{who} {is} either down or cut off, and nothing shows which",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
+    advice=(
+        Step("Check that {nodes} and the machine are running.", command="ping -c 3 {host}"),
+        Step("If they are, check the network to {peers},", "in both directions."),
+    ),
+    review=(
+        Step(
+            "Check whether the machine was up at {at},",
+            "and whether it lost its network.",
+            ON_HOST + "journalctl {period}",
+        ),
+    ),
+)

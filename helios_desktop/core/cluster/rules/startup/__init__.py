@@ -1,0 +1,1 @@
+"""Rules about why a member does not start."""

@@ -1,0 +1,56 @@
+"""A member that refused connections accepts them again, but has not responded for 15 s. It cannot finish its start."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
+
+_START_NS: Final = 15 * NS
+"""A normal start takes less."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    # Without a leader, no member can finish its start.
+    for member in lost_members(facts) if facts.leadership.exists else ():
+        observer = facts.evidence.observers.get(member.id)
+        if observer is None or observer.changed is None or observer.cause is not Cause.NO_RESPONSE:
+            continue
+        stop, silent_ns = facts.incident(member.id, "stopped"), observer.changed.received_ns
+        # After a long stop, a slow start is only its end.
+        is_late = (
+            stop is not None
+            and (stop.nodes, stop.back_ns) == ((member.id,), None)
+            and facts.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
+        )
+        if is_late or facts.incident(member.id, "not_ready"):
+            text = f"{member.id} no longer refuses connections, but does not respond."
+            yield loss(member, text, is_probable=True, clue=Clue(kind="not_ready", message=observer.changed))
+
+
+RULE = Rule(
+    name="not_ready",
+    condition=_find,
+    reads="the contact between the leader and each member, and the monitor's own connections",
+    rank=19,
+    label="Not ready",
+    active="{nodes} {is} {probably}stuck after a restart",
+    resolved="{nodes} {was} {probably}stuck after a restart{duration}",
+    why="{who} {is} {probably}running again, but cannot load {its} data or join the others",
+    begins="{nodes} stopped responding",
+    ends="{nodes} responded again",
+    advice=(
+        Step(
+            "Read the log of {nodes} from {at} on.",
+            "It shows whether data is still being loaded, or peers reject the member.",
+            ON_HOST + "{log}",
+        ),
+        Step("Check what was changed before the restart,", "such as its peer certificate or its peer addresses."),
+    ),
+    review=(Step("Check its log for what delayed the start.", command=ON_HOST + "{log}"),),
+)

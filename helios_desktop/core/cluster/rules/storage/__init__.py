@@ -1,0 +1,1 @@
+"""Rules about disks, and the size of the database."""

@@ -1,0 +1,41 @@
+"""A member rewrites its database, and responds to no client meanwhile."""
+
+from collections.abc import Iterator
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import measured_members, start_ns, streak
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_measured
+from helios_desktop.core.model.formatting import size_text
+from helios_desktop.core.model.health import Finding
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        if (last := report.measurements[-1]).is_defragmenting:
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} does not respond to clients until its defragmentation is finished.",
+                evidence=report.measured,
+                since_ns=start_ns(streak(report, lambda one: one.is_defragmenting) or [last]),
+                detail="" if last.size_bytes is None else size_text(last.size_bytes),
+            )
+
+
+RULE = Rule(
+    name="defragmentation",
+    condition=_find,
+    reads="whether a member reports a defragmentation in its metrics",
+    rank=13,
+    label="Defragmentation",
+    active="{nodes} {is} being defragmented",
+    resolved="{nodes} {was} defragmented",
+    why="{who} {has} to rewrite {its} database, and cannot serve clients meanwhile",
+    begins="The defragmentation began",
+    ends="It was finished",
+    advice=(Step("Wait until it is finished.", "Do not defragment another member in the meantime."),),
+    review=(Step("If it was not planned, check which job started it.", command=ON_HOST + "journalctl {period}"),),
+    graphs=("quota",),
+    can_see=is_measured,
+    is_planned=True,
+    disturbs=True,
+)

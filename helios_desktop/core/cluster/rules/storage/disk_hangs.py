@@ -1,0 +1,118 @@
+"""A member has work, but for 4 s it has neither synced its log nor sent anything. Mostly, its disk is the cause."""
+
+from collections.abc import Iterator, Sequence
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import (
+    STANDS_NS,
+    blocked_sending,
+    covers,
+    measured_members,
+    per_second,
+    standstill,
+    start_ns,
+    unchanged,
+)
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, takes_part
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import Measurement, MemberReport, Role
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    if facts.incident(cause="blocked_messages") is not None:
+        return  # a member whose connections are blocked sends and syncs nothing either
+    for node, report in measured_members(facts):
+        still = _standstill_in_term(facts, report)
+        is_seen = len(still) > 1 and covers(facts, still)  # one alone can cover a time in which it was frozen
+        is_network = is_seen and (facts.evidence.is_cut_off(node) or blocked_sending(facts, node, report))
+        if is_seen and _has_work(facts, node, report, still) and not is_network:
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} is running and not idle, but is writing nothing to its disk.",
+                evidence=report.measured,
+                since_ns=start_ns(still),
+                is_probable=True,
+                clues=(
+                    Clue(
+                        kind="disk_hangs",
+                        node=node,
+                        text=f"{node} completes no log sync and sends nothing. It still responds to the monitor.",
+                        message=report.measured,
+                    ),
+                ),
+            )
+
+
+def _standstill_in_term(facts: Facts, report: MemberReport) -> list[Measurement]:
+    """Return the standstill without the time before the member's last election, in which it waited for a leader."""
+    since_ns = max((one.at_ns for one in (report.term, report.role) if one is not None), default=0)
+    return [one for one in standstill(facts, report) if one.at_ns > since_ns]
+
+
+def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
+    if not report.statuses:
+        # Its status can time out from the start. Only a member that has a leader keeps writes for so long.
+        return report.timed_out is not None and all(one.pending for one in still)
+    if report.statuses[-1].has_leader is False:
+        return False
+    if len(facts.members) == 1:
+        since_ns = unchanged(report, lambda one: one.applied_index)[0].at_ns
+        return still[-1].at_ns - since_ns >= facts.evidence.paced(STANDS_NS)
+    contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
+    if report.has_role(Role.LEADER) or any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
+        return True
+    # Until its election timeout, a follower keeps its writes for a leader that is gone. That needs no disk.
+    leaders = (one for name, one in measured_members(facts) if name == report.statuses[-1].leader)
+    is_leader_still = any(covers(facts, standstill(facts, one)) for one in leaders)
+    return is_leader_still and any(one.pending or one.failed for one in still)
+
+
+def _works(facts: Facts, node: str) -> bool:
+    """Return whether the member syncs or sends again. A hanging disk is quiet once the clients have given up."""
+    return takes_part(facts, node) and any(
+        one.syncs or one.sent_bytes for one in facts.evidence.measurements(node)[-2:]
+    )
+
+
+RULE = Rule(
+    name="disk_hangs",
+    condition=_find,
+    reads="each member's log syncs, the bytes that it sends, and the writes that wait",
+    rank=22,
+    label="Hung disk",
+    active="the disk{pl} of {nodes} {probably}hang{s}",
+    resolved="the disk{pl} of {nodes} {probably}hung{duration}",
+    why="{who} {probably}cannot sync {its} log{pl}, which each write has to wait for",
+    begins="Log syncs stopped",
+    ends="Log syncs completed again",
+    advice=(
+        Step(
+            "Check whether writes to the disk{pl} of {nodes} complete.",
+            "A hung disk is busy, but completes none.",
+            ON_HOST + "iostat -x 1 5",
+        ),
+        Step("Look for disk or storage errors since {at}.", command=ON_HOST + "dmesg -T | tail -n 50"),
+        Step("Do not delete the data of {nodes}.", "A member recovers on its own once its disk works again."),
+    ),
+    review=(
+        Step("Look for disk or storage errors.", command=ON_HOST + "journalctl -t kernel {period}"),
+        Step(
+            "Check what else was running on the affected machine,",
+            "such as a snapshot or a backup.",
+            ON_HOST + "journalctl {period}",
+        ),
+    ),
+    graphs=(
+        Graph(
+            "syncs",
+            "Log syncs",
+            "/s",
+            "How often each member syncs its log to the disk. Each write needs a sync on a majority.",
+            lambda report: per_second(report, lambda one: one.syncs),
+            is_low_bad=True,
+        ),
+    ),
+    can_see=_works,
+    disturbs=True,
+)

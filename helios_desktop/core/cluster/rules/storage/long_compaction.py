@@ -1,0 +1,123 @@
+"""A compaction blocks the writes of a member: for 2 s in all, in steps of at least 0.25 s, or in one that lasts.
+
+A compaction that takes long, but lets writes pass between short steps, does no harm and is not reported.
+"""
+
+from collections.abc import Iterator, Sequence
+from itertools import pairwise
+from typing import Final
+
+from helios_desktop.core.cluster.health.writes import is_behind
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import measured_members, per_second, start_ns
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.model.formatting import count_text, latency_text
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.report import Measurement, MemberReport
+from helios_desktop.core.model.timestamps import NS
+
+_LONG_STEP_MS: Final = 250
+_MIN_BLOCKED_MS: Final = 2_000
+_BEFORE_NS: Final = 3 * NS
+_SLOW_SYNC_MS: Final = 100
+_SLOW_ANYWAY: Final = ("overload", "slow_disk", "not_applying")
+
+
+def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
+    """Return the measurements of the compaction that runs, or has just ended; none if there is none."""
+    found: list[Measurement] = []
+    for before, one in pairwise(measurements):
+        if found and found[-1].compactions:
+            found = []
+        if found or one.compaction_steps or (one.compact_revision or 0) > (before.compact_revision or 0):
+            found.append(one)
+    return found
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        during = _compaction(report.measurements)
+        if not during or facts.members[node].is_lost:
+            continue
+        since_ns, incident = start_ns(during), facts.incident(node)
+        # A step also takes long if it waits for an overloaded member, or for a disk that is slow even for the log.
+        if incident is not None and incident.cause in _SLOW_ANYWAY and incident.since_ns < since_ns - _BEFORE_NS:
+            continue
+        if min((one.sync_ms for one in during[-2:] if one.sync_ms is not None), default=0) >= _SLOW_SYNC_MS:
+            continue
+        blocked_ms = sum(one.compaction_ms for one in during)
+        longest_ms = max(one.compaction_ms / max(1, one.compaction_steps) for one in during)
+        has_short_steps = any(one.compaction_ms < _LONG_STEP_MS * one.compaction_steps for one in during[-2:])
+        long_ms = sum(one.compaction_ms for one in during if one.compaction_ms >= _LONG_STEP_MS * one.compaction_steps)
+        if long_ms >= _MIN_BLOCKED_MS and not has_short_steps:
+            text = f"A compaction blocks the writes of {node} for {latency_text(blocked_ms)} in all,"
+            text += f" in steps of up to {latency_text(longest_ms)}."
+        elif len(during) > 1 and not any(one.compaction_steps for one in during[-2:]) and _waits(facts, node, report):
+            text = f"A compaction runs on {node}, and {count_text(during[-1].pending, 'write')} wait."
+        else:
+            continue
+        yield Finding(
+            nodes=(node,),
+            text=text,
+            evidence=report.measured,
+            since_ns=since_ns,
+            is_probable=long_ms < _MIN_BLOCKED_MS,
+            detail=f"blocked for {latency_text(blocked_ms)}" if blocked_ms else "",
+            value=blocked_ms,
+        )
+
+
+def _waits(facts: Facts, node: str, report: MemberReport) -> bool:
+    return is_behind(facts.evidence, node) and not report.measurements[-1].is_defragmenting
+
+
+def _blocked_percent(report: MemberReport) -> float | None:
+    blocked_ms = per_second(report, lambda one: one.compaction_ms)
+    return None if blocked_ms is None or report.measurements[-1].compact_revision is None else min(100, blocked_ms / 10)
+
+
+_READ_LOG: Final = Step(
+    "Check how long the compactions on {node} take.",
+    "",
+    ON_HOST + "{whole_log} | grep 'finished scheduled compaction' | tail -n 5",
+)
+_PREVENT: Final = (
+    Step("Compact more often, so that there is less to delete each time."),
+    Step(
+        "Check the size of its steps, and the disk.",
+        "The default of --experimental-compaction-batch-limit is 1000. From 3.6 on, it is --compaction-batch-limit.",
+        ON_HOST + "iostat -x 1 5",
+    ),
+)
+
+RULE = Rule(
+    name="long_compaction",
+    condition=_find,
+    rank=27,
+    reads="the revision of the last compaction, the time of its steps, and the applied index",
+    label="Long compaction",
+    active="a compaction is {probably}blocking writes {where}",
+    resolved="a compaction {probably}blocked writes {where}{duration}",
+    why="writes wait during each step in which old versions are deleted",
+    begins="The compaction began",
+    ends="It no longer blocked writes",
+    advice=(
+        Step("Let it finish.", "After a restart, it would continue. Do not defragment in the meantime."),
+        _READ_LOG,
+        *_PREVENT,
+    ),
+    review=(_READ_LOG, *_PREVENT),
+    graphs=(
+        Graph(
+            "compaction",
+            "Compacting",
+            "%",
+            "The share of time in which a compaction locked each member's database. A step counts when it ends.",
+            _blocked_percent,
+        ),
+        "pending",
+    ),
+    can_see=is_measured,
+    disturbs=True,
+    lingers_ns=2 * NS,
+)

@@ -1,0 +1,156 @@
+"""At least three recent writes to a member's disk, and 1 % of them, took over 128 ms (WAL) or 256 ms (database)."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.health.writes import STARVED_MS, has_slow_syncs, is_starved
+from helios_desktop.core.cluster.rules import procedures
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.metrics import measured_members, per_second, start_ns
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, takes_part
+from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
+from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.report import DiskWrites, MemberReport
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+
+MIN_SLOW_WRITES: Final = 3
+"""A single slow write can also come from a process that was frozen."""
+_LASTS_NS: Final = 8 * NS
+"""It is over when the writes have been fast for this time."""
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    for node, report in measured_members(facts):
+        if not is_starved(facts.evidence, node):
+            names = dict.fromkeys(writes.name for one in report.measurements for writes in one.writes if writes.slow)
+            yield from list(filter(None, (_slow_writes(facts, node, report, name) for name in names)))[:1]
+
+
+def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Finding | None:
+    found = [(one, writes) for one in report.measurements for writes in one.writes if writes.name == name]
+    slow = [(one, writes) for one, writes in found if writes.slow]
+    count = sum(writes.slow for _one, writes in slow)
+    # If each sync takes seconds, the third one would come too late.
+    needed = 2 if len(slow) > 1 and has_slow_syncs(facts.evidence, node) else MIN_SLOW_WRITES
+    total = sum(writes.stats.count for _one, writes in found)
+    # At least 1 % must be slow, because etcd's documentation recommends watching the 99th percentile.
+    if count < needed or 100 * count < total:
+        return None
+    if found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.incident(node, "slow_disk") else 0):
+        return None
+    p99_ms = max(_p99_ms(writes) for _one, writes in slow)
+    # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
+    p99, recommended = f"up to {latency_text(two_digits(p99_ms))}", latency_text(slow[0][1].recommended_ms)
+    text = f"The disk of {node} is slow: p99 {name} {p99}; it should be below {recommended}."
+    within = age_text(found[-1][0].at_ns - start_ns([found[0][0]]))
+    clue = Clue(
+        kind=f"slow_disk:{name}",
+        node=node,
+        text=f"The p99 {name} of {node} is {p99}. Recommended: less than {recommended}.",
+        message=report.measured,
+        value=p99_ms if slow[-1][0] is report.measurements[-1] else 0,
+        graph=name.lower().replace(" ", "_"),
+    )
+    shown = f"{count_text(count)} of its {count_text(total)} {name}s within {within} are slow."
+    clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=float(count))]
+    if late := sum(one.late_heartbeats for one in report.measurements):
+        text += f" It sent {plural(late, 'heartbeat')} late."
+        shown, mark = f"It sent {plural(late, 'heartbeat')} late within {within}.", "First late heartbeats"
+        first_ns = next(one.at_ns for one in report.measurements if one.late_heartbeats)
+        clues.append(
+            replace(
+                clue,
+                kind="slow_disk:late",
+                at_ns=first_ns,
+                text=shown,
+                value=float(late),
+                mark=mark,
+                graph="late_heartbeats",
+            )
+        )
+    return Finding(
+        nodes=(node,),
+        text=text,
+        evidence=report.measured,
+        since_ns=slow[0][0].since_ns,
+        # A process that responds late also notices late that a write is finished.
+        is_probable=2 * sum(one.delay_ms >= STARVED_MS for one, _writes in slow) > len(slow),
+        detail=f"p99 {name} {p99}",
+        value=p99_ms,
+        clues=tuple(clues),
+        # It is found until the next measurement, but it ended with the last slow one.
+        lingers_ns=max(_LASTS_NS, facts.now_ns + NS - slow[-1][0].at_ns),
+    )
+
+
+def _p99_ms(writes: DiskWrites) -> float:
+    return writes.stats.max_value_ms if writes.stats.p99_value_ms is None else writes.stats.p99_value_ms
+
+
+def _has_written(facts: Facts, node: str) -> bool:
+    return takes_part(facts, node) and any(one.writes for one in facts.evidence.measurements(node))
+
+
+def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
+    def value(report: MemberReport) -> float | None:
+        return next((_p99_ms(writes) for writes in report.measurements[-1].writes if writes.name == name), None)
+
+    explanation = f"How long the disk of each member takes to write {what}, 99th percentile."
+    explanation += " It is estimated from a histogram, and can be up to twice the true value."
+    return Graph(key, f"{name[:1].upper()}{name[1:]} p99", "ms", explanation, value, slow_ms, is_estimate=True)
+
+
+RULE = Rule(
+    name="slow_disk",
+    condition=_find,
+    reads="the histograms of each member's WAL fsyncs and backend commits",
+    mixin_alerts=("etcdHighFsyncDurations", "etcdHighCommitDurations"),
+    rank=28,
+    label="Slow disk",
+    active="{nodes} {probably}{has} a slow disk",
+    resolved="{nodes} {probably}had a slow disk{duration} ({detail})",
+    why="{who} {probably}wait{s} for {its} disk before confirming each write",
+    begins="Disk writes became slow",
+    ends="Disk writes were back to normal",
+    advice=(
+        Step(
+            "Find out what else writes to the disk{pl} of {nodes}.",
+            "It needs a fast disk that it does not share, if possible an SSD.",
+            ON_HOST + "pidstat -d 1 5",
+        ),
+        Step("If it has to share the disk, give its process a higher disk priority with ionice."),
+        Step(
+            "If {node} is leader, transfer leadership until its disk is fast again.",
+            "Each write waits for the disk of the leader, and so do its heartbeats.",
+            link=procedures.MOVE_LEADER,
+        ),
+    ),
+    review=(
+        Step(
+            "Check what else was running on the affected machine,", "such as a backup.", ON_HOST + "journalctl {period}"
+        ),
+        Step(
+            "Check the load on its disk.",
+            "It needs a fast disk of its own, if possible an SSD.",
+            ON_HOST + "iostat -dx 5 3",
+        ),
+    ),
+    graphs=(
+        _graph("wal_fsync", "WAL fsync", "its log", 128),
+        _graph("backend_commit", "backend commit", "its database", 256),
+        Graph(
+            "late_heartbeats",
+            "Late heartbeats",
+            "/s",
+            "Heartbeats that a leader sent late, mostly because its disk is slow.",
+            lambda report: per_second(report, lambda one: one.late_heartbeats),
+        ),
+    ),
+    can_see=_has_written,
+    disturbs=True,
+    lingers_ns=_LASTS_NS,
+)

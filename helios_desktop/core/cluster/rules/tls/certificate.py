@@ -1,0 +1,76 @@
+"""The TLS certificate of a member expires in less than 30 days. In the last week, the alert is critical."""
+
+from collections.abc import Iterator
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+
+EXPIRES_DAYS: Final = 30
+URGENT_DAYS: Final = 7
+_DAY_NS: Final = 86_400 * NS
+
+
+def _find(facts: Facts) -> Iterator[Finding]:
+    known = {
+        node: observer.report.certificate
+        for node, observer in facts.evidence.observers.items()
+        if node in facts.members and observer.report.certificate is not None
+    }
+    # Then no new client can connect, although those that are connected can go on.
+    have_all_expired = all(one.value.expires_s * NS < facts.now_ns for one in known.values())
+    is_critical = have_all_expired and known.keys() >= facts.evidence.voters
+    # The first one gives the sentence and the severity.
+    for node, certificate in sorted(known.items(), key=lambda one: (one[1].value.expires_s, one[0])):
+        expires_ns = certificate.value.expires_s * NS
+        days = (expires_ns - facts.now_ns) // _DAY_NS
+        if days < EXPIRES_DAYS:
+            remaining = age_text(days * _DAY_NS) if days else "less than a day"
+            yield Finding(
+                nodes=(node,),
+                text=f"The certificate of {node} is valid until {format_timestamp(expires_ns)[:10]}.",
+                level=Health.CRITICAL if is_critical else Health.DEGRADED,
+                evidence=certificate.observation,
+                since_ns=certificate.at_ns,
+                detail="expired" if days < 0 else f"{remaining} left",
+                value=days,
+                severity=Severity.CRITICAL if days < URGENT_DAYS else None,
+            )
+
+
+def _has_certificate(facts: Facts, node: str) -> bool:
+    observer = facts.evidence.valid.get(node)
+    return observer is not None and observer.report.certificate is not None
+
+
+RULE = Rule(
+    name="certificate",
+    condition=_find,
+    reads="the certificate on each member's client port",
+    scope=Scope.CONDITION,
+    rank=64,
+    label="Certificate expires",
+    active="{nodes} need{s} a new certificate ({detail})",
+    resolved="{nodes} needed a new certificate",
+    why="a certificate is about to expire or has expired, and new clients need a valid one",
+    begins="The certificate was close to expiry",
+    ends="A new certificate was in use",
+    advice=(
+        Step(
+            "Renew the certificate of {nodes}.",
+            "When it expires, clients can no longer connect. The peer certificates may be just as old.",
+            "openssl s_client -connect {endpoint} </dev/null | openssl x509 -noout -enddate",
+        ),
+    ),
+    review=(
+        Step(
+            "Check that the peer certificates were renewed too.",
+            "The monitor sees only the certificate on the client port.",
+        ),
+    ),
+    can_see=_has_certificate,
+)

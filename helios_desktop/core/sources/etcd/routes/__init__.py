@@ -1,0 +1,1 @@
+"""How the bytes get to an etcd member: directly, or through SSH."""

@@ -1,0 +1,1 @@
+"""The gRPC calls to one etcd member. `calls.py` lists all that this program can make."""

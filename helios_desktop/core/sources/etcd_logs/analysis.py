@@ -1,0 +1,208 @@
+"""Reads the history of clusters from their logs. Pure.
+
+`identities` finds out who wrote what, and `clocks` corrects the times. `timelines` reads each member's log alone, and
+`reigns` lays them side by side. The outages follow in `successions` and `interruptions`, and the faults in `_faults`.
+`signs` and `alarms` add what single lines show, and `requests` the harm that none of these explains.
+"""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd_logs.findings.alarms import find_alarms
+from helios_desktop.core.sources.etcd_logs.findings.churn import (
+    crash_loop_faults,
+    data_faults,
+    election_faults,
+    membership_faults,
+)
+from helios_desktop.core.sources.etcd_logs.findings.contacts import contact_faults, leader_pauses
+from helios_desktop.core.sources.etcd_logs.findings.elections import Succession, find_successions
+from helios_desktop.core.sources.etcd_logs.findings.excerpts import unexplained_faults
+from helios_desktop.core.sources.etcd_logs.findings.interruptions import find_interruptions
+from helios_desktop.core.sources.etcd_logs.findings.requests import SLOWNESS, request_faults, request_remarks
+from helios_desktop.core.sources.etcd_logs.findings.stops import ProcessEnd, Stops
+from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_signs
+from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
+from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
+from helios_desktop.core.sources.etcd_logs.timeline.clocks import correct_clocks
+from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says, as_id
+from helios_desktop.core.sources.etcd_logs.timeline.identities import (
+    ClusterLogs,
+    MemberLog,
+    Span,
+    identify,
+    merge_spans,
+)
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import ClusterPast, FaultTimes
+from helios_desktop.core.sources.etcd_logs.timeline.members import Run, Timeline
+
+_CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
+
+
+def read_history(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -> list[LogHistory]:
+    """Return the history of each cluster in the files, the one with most evidence first.
+
+    known: the names of the present members by their ids, if the cluster was asked
+    """
+    histories = [_history(cluster) for cluster in identify(files, known)]
+    return [_with_strays(history, histories) for history in histories]
+
+
+def _with_strays(history: LogHistory, histories: Sequence[LogHistory]) -> LogHistory:
+    """Add why a member does not come back if it was started with another cluster id. Its log is in that history."""
+    names = {member.name for member in history.members if member.covered}
+    faults = (fault for other in histories if other is not history for fault in other.faults)
+    strays = [fault for fault in faults if fault.cause == "wrong_cluster_id" and names.issuperset(fault.members)]
+    own = (fault for fault in history.faults if not (strays and fault.cause == "cluster_ids_differ"))
+    return replace(history, faults=tuple(sorted((*own, *strays), key=lambda fault: fault.since_ns)))
+
+
+def _history(cluster: ClusterLogs) -> LogHistory:
+    correct_clocks(cluster)
+    past = ClusterPast(cluster)
+    cluster.remarks += (
+        f"The clock of {name} was probably set back, so incidents can have wrong times or appear twice. "
+        "Open the logs without that one to compare."
+        for name in past.clocks_set_back
+    )
+    stops = Stops(past)
+    successions = find_successions(past, stops)
+    steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
+    outages = [one.outage for one in successions if one.outage is not None]
+    outages += find_interruptions(past, stops, successions, leader_pauses(past))
+    outages.sort(key=lambda outage: outage.began_ns)
+    faults = _faults(past, stops, successions, outages)
+    if vague := _merged_times(cluster):
+        faults = [replace(one, is_probable=True) if vague[0] <= one.since_ns <= vague[1] else one for one in faults]
+        outages = [replace(one, is_proved=False) if vague[0] <= one.began_ns[1] <= vague[1] else one for one in outages]
+        cluster.remarks.append(
+            "There are too many elections or restarts to keep each one, so causes and outages are uncertain. "
+            "Open a shorter part of the logs for all details."
+        )
+    members = _member_lines(cluster)
+    faults += find_signs(members, cluster.names)
+    for fault, outage in find_alarms(members):
+        faults.append(fault)
+        outages.append(outage)
+    faults += unexplained_faults(past, faults, outages)
+    faults = list(_without_symptoms(faults))
+    faults += request_faults(members, faults, outages, steps)
+    return LogHistory(
+        cluster_id=cluster.cluster_id,
+        members=tuple(_members(cluster)),
+        steps=tuple(sorted(steps, key=lambda step: step.at_ns)),
+        faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)),
+        outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
+        remarks=(*cluster.remarks, *request_remarks(members, faults)),
+    )
+
+
+def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
+    """Yield the faults that are not just what another one looks like."""
+    frozen = FaultTimes(fault for fault in faults if fault.cause == "frozen")
+    failing = FaultTimes(one for one in faults if one.is_lost and one.cause not in {"stopped", "frozen", *_CUT_OFF})
+    for fault in faults:
+        since_ns, until_ns = fault.since_ns, fault.until_ns
+        if fault.cause in SLOWNESS:
+            # Whatever a process did when it froze takes that long, too.
+            ends = (since_ns, until_ns or max(line.at_ns for line in fault.lines))
+            is_symptom = any(
+                all(frozen.overlap(name, at_ns - 2 * NS, at_ns + 2 * NS) for at_ns in ends) for name in fault.members
+            )
+        else:
+            # A member that cannot start says why, which its peers and its restarts do not.
+            is_vague = fault.cause in {"crash_loop", "data_lost", *_CUT_OFF}
+            is_symptom = is_vague and any(failing.overlap(name, since_ns, until_ns) for name in fault.members)
+        if not is_symptom:
+            yield fault
+
+
+def _merged_times(cluster: ClusterLogs) -> Span | None:
+    """Return the time in which a line stands for several changes of a member, as in a very long log."""
+    entries = (entry for log in cluster.logs.values() for entry in log.entries)
+    lines = [
+        one.line
+        for one in entries
+        if one.line.count > 1 and one.says in {Says.START, Says.LEADER, Says.ELECTED, Says.LOST}
+    ]
+    return (min(line.first_ns for line in lines), max(line.last_ns for line in lines)) if lines else None
+
+
+def _faults(
+    past: ClusterPast, stops: Stops, successions: list[Succession], outages: list[LoggedOutage]
+) -> list[LoggedFault]:
+    faults = [stop.fault(past) for stop in stops.all if stop.ending is not ProcessEnd.REMOVED]
+    faults += contact_faults(past, successions, outages, faults)
+    faults += election_faults(past, successions, faults)
+    return [*faults, *crash_loop_faults(past, stops), *membership_faults(past), *data_faults(past)]
+
+
+def _member_lines(cluster: ClusterLogs) -> list[MemberLines]:
+    """Return the lines per name. A member that replaced another ends the faults of that one."""
+    lines: dict[str, list[LogLine]] = {}
+    for log in cluster.logs.values():
+        lines.setdefault(log.name, []).extend(log.lines)
+    end_ns = max(log.covered[-1][1] for log in cluster.logs.values())
+    return [MemberLines(name, sorted(own, key=lambda line: line.at_ns), end_ns) for name, own in lines.items() if own]
+
+
+def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
+    """Yield one member per name. One that replaced another continues its history."""
+    ids: dict[str, list[str]] = {}
+    for member, name in cluster.names.items():
+        ids.setdefault(name, []).append(member)
+    for name, members in sorted(ids.items()):
+        logs = sorted((cluster.logs[one] for one in members if one in cluster.logs), key=lambda log: log.covered)
+        last = logs[-1] if logs else MemberLog(members[-1], name, "", [], [], [])
+        covered = merge_spans((span for log in logs for span in log.covered), 0)
+        yield LoggedMember(name, as_id(last.member_id), last.host, tuple(covered), last.offset_ns)
+
+
+def _steps(past: ClusterPast, stops: Stops, timeline: Timeline) -> Iterator[RaftStep]:
+    member = timeline.log.member_id
+    ends = {stop.run: stop for stop in stops.by_member[member]}
+    for run in timeline.runs:
+        changes = [(entry.at_ns, entry, None, "") for entry, _config in run.changes]
+        term, leader = None, ""
+        for at_ns, entry, new_term, new_leader in sorted([*run.states, *changes], key=lambda one: one[0]):
+            if new_term is not None:
+                term, leader = new_term, new_leader
+            if term is not None:
+                yield _step(past, member, run, at_ns, entry, (term, leader))
+        stop = ends.get(run)
+        if run.states and (stop is not None or run.end is not None or run is not timeline.runs[-1]):
+            at_ns, entry = run.last_ns, run.last
+            if stop is not None:
+                # If no peer noticed the end, the state is unknown from its last line on.
+                at_ns = stop.ended[0] if stop.ending is ProcessEnd.UNNOTICED else stop.since_ns
+                entry = stop.evidence[0]
+            last_ns = max([run.states[-1][0], *(change[0] for change in changes)])
+            yield _step(past, member, run, max(at_ns, last_ns), run.end or entry, None)
+
+
+def _step(
+    past: ClusterPast, member: str, run: Run, at_ns: int, entry: LineEntry, state: tuple[int, str] | None
+) -> RaftStep:
+    config = past.config(member, at_ns)
+    term, leader = state or (None, "")
+    if state is None:
+        role = Role.UNKNOWN
+    elif leader == member:
+        role = Role.LEADER
+    else:
+        role = Role.LEARNER if member in config.learners else Role.FOLLOWER if leader else Role.CANDIDATE
+    return RaftStep(
+        at_ns=at_ns,
+        member=past.name(member),
+        role=role,
+        term=term,
+        leader=past.name(leader) if leader else None,
+        line=entry.line,
+        members=tuple(sorted({past.name(one) for one in config.members})),
+        learners=tuple(sorted({past.name(one) for one in config.learners})),
+        version=run.version,
+    )

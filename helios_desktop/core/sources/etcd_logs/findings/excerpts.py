@@ -1,0 +1,174 @@
+"""Faults that began before the logs do, as in the few lines that somebody has copied into a ticket. Pure.
+
+With their beginning, the other modules know more. So these count only for what no other fault explains.
+"""
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd_logs.findings.contacts import STARTING_CAMPAIGNS
+from helios_desktop.core.sources.etcd_logs.findings.starts import NOT_JOINED
+from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage
+from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, FaultTimes, in_series
+from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, PROBE_NS, Timeline
+
+_PAUSE_NS: Final = 60 * NS
+
+
+def unexplained_faults(
+    past: ClusterPast, faults: Sequence[LoggedFault], outages: Sequence[LoggedOutage]
+) -> list[LoggedFault]:
+    """Return the faults that add to those which were found already."""
+    known = FaultTimes(fault for fault in faults if fault.is_lost or fault.cause == "data_lost")
+    found = [fault for timeline in past.timelines.values() for fault in _mismatches(past, timeline, known)]
+    found += _without_first_leader(past, FaultTimes([*(one for one in faults if one.is_lost), *found]))
+    found += (*_first_change(past), *_removed(past, known))
+    found += _unreached(past, FaultTimes([*faults, *found]))
+    spans = [(one.began_ns[0], one.ended_ns[1] if one.ended_ns else NEVER) for one in outages]
+    spans += [(one.since_ns, one.until_ns or NEVER) for one in found]
+    for timeline in past.timelines.values():
+        for fault in _not_joined(timeline):
+            until_ns = fault.until_ns or NEVER
+            is_explained = any(first_ns <= until_ns and fault.since_ns <= last_ns for first_ns, last_ns in spans)
+            if not is_explained and not known.overlap(timeline.log.name, fault.since_ns, until_ns):
+                found.append(fault)
+    return found
+
+
+def _series(entries: Iterator[LineEntry]) -> Iterator[Sequence[LineEntry]]:
+    return in_series(entries, lambda one, other: other.line.first_ns - one.line.last_ns <= _PAUSE_NS)
+
+
+def _until_ns(timeline: Timeline, last: LineEntry) -> int | None:
+    """Return the end of what is logged again and again; None if the log ends too soon after it."""
+    return last.line.last_ns if timeline.log.covered[-1][1] - last.line.last_ns > _PAUSE_NS else None
+
+
+def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Both sides log the same, so the lines do not show which one is wrong."""
+    name = timeline.log.name
+    for series in _series(one for one in timeline.log.entries if one.line.msg.endswith("cluster ID mismatch")):
+        peers = sorted({past.name(one.peer) for one in series if one.peer})
+        since_ns, until_ns = series[0].line.first_ns, _until_ns(timeline, series[-1])
+        if not any(known.overlap(one, since_ns, until_ns) for one in (name, *(peers or [""]))):
+            detail = members_text(peers) if peers else "a peer"
+            text = f"{name} has a different cluster ID from {detail}, so they ignore each other's messages."
+            yield LoggedFault("cluster_ids_differ", (name,), since_ns, until_ns, text, (series[0].line,), detail=detail)
+
+
+def _has_no_leader(entry: LineEntry) -> bool:
+    return entry.says in {Says.PRE_CANDIDATE, Says.CANDIDATE} or entry.line.msg == "serving /health false; no leader"
+
+
+def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Yield the time before the first leader that any log shows, if the members that ran kept looking for one."""
+    end_ns = min((reign.since_ns for reign in past.reigns), default=NEVER)
+    seeking: dict[str, list[LineEntry]] = {}
+    for member, timeline in past.timelines.items():
+        signs = list(filter(_has_no_leader, timeline.log.between(0, end_ns - DELAY_NS)))
+        if not signs or known.overlap(timeline.log.name, signs[0].at_ns, signs[-1].at_ns):
+            continue
+        # The members of a new cluster wait for each other.
+        is_new = not timeline.has_joined(signs[0].at_ns) or any(one.term == 1 for one in signs)
+        needed = STARTING_CAMPAIGNS if any(run.is_begin_seen for run in timeline.runs[:1]) else 2
+        is_lasting = signs[-1].line.last_ns - signs[0].line.first_ns >= past.timers(member).shortest_ns
+        if is_lasting and sum(one.line.count for one in signs) >= needed and not (is_new and past.reigns):
+            seeking[member] = signs
+    if not seeking:
+        return
+    since_ns = min(signs[0].line.first_ns for signs in seeking.values())
+    last_ns = max(signs[-1].line.last_ns for signs in seeking.values())
+    for member, timeline in past.timelines.items():
+        is_quiet = member not in seeking and timeline.log.covers(since_ns, last_ns)
+        if is_quiet and not known.overlap(timeline.log.name, since_ns, last_ns):
+            return  # it has a leader, or it would campaign, too
+    names = members_text([past.name(member) for member in seeking])
+    text = f"The campaigns of {names} get no majority. Writes are stopped, unless the other members have a quorum."
+    lines = tuple(signs[0].line for signs in seeking.values())
+    until_ns = None if end_ns == NEVER else end_ns
+    yield LoggedFault("no_quorum_logged", (), since_ns, until_ns, text, lines, is_begin_seen=False)
+
+
+def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:
+    """Yield a change of the leader with which the logs begin, as they do after `grep leader`."""
+    for reign in past.reigns[:1]:
+        stay = reign.stays[0]
+        entries = past.timelines[stay.member].log.between(stay.run.since_ns, stay.since_ns)
+        lost = next((entry for entry in entries if entry.says is Says.LOST), None)
+        if lost is not None and lost.peer != reign.leader:
+            old, new = past.name(lost.peer), past.name(reign.leader)
+            text = f"{past.name(stay.member)} lost the leader {old}. The lines before that are missing."
+            lines, detail = (lost.line, stay.first.line), f"leadership moved from {old} to {new}"
+            yield LoggedFault("leader_change", (), lost.at_ns, stay.since_ns, text, lines, detail=detail)
+
+
+def _removed(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Yield the members that ended because of a removal which no log shows."""
+    logs = [timeline.log for timeline in past.timelines.values()]
+    shown = {entry.peer for log in logs for entry in log.entries if entry.says is Says.REMOVED}
+    for member, timeline in past.timelines.items():
+        end, name = timeline.runs[-1].end if timeline.runs else None, timeline.log.name
+        is_removed = end is not None and end.line.msg.startswith("data-dir") and member not in shown
+        if end and is_removed and not known.overlap(name, end.at_ns, end.at_ns):
+            text = f"{name} has shut down, because it was removed from the cluster."
+            yield LoggedFault("removed_member", (name,), end.at_ns, None, text, (end.line,), is_lost=True)
+
+
+def _unreached(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
+    """Yield the peers whose probes fail for any reason. If the member itself were cut off, it would campaign."""
+    probes: dict[str, list[tuple[Timeline, LineEntry]]] = {}
+    for member, timeline in past.timelines.items():
+        for entry in timeline.probes:
+            is_member = entry.peer in past.config(member, entry.at_ns).members
+            if is_member and timeline.has_joined(entry.at_ns) and not past.is_awaited(entry.peer, entry.at_ns):
+                probes.setdefault(entry.peer, []).append((timeline, entry))
+    for peer, own in sorted(probes.items()):
+        own.sort(key=lambda probe: probe[1].at_ns)
+        for series in in_series(own, lambda one, other: other[1].line.first_ns - one[1].line.last_ns <= _PAUSE_NS):
+            (timeline, first), (last_timeline, last), name = series[0], series[-1], past.name(peer)
+            since_ns, last_ns = first.line.first_ns, last.line.last_ns
+            if (
+                last_ns - since_ns >= 4 * NS
+                and not any(known.overlap(one, since_ns - PROBE_NS, last_ns) for one in (name, timeline.log.name))
+                and not any(map(_has_no_leader, timeline.log.between(since_ns - PROBE_NS, last_ns)))
+            ):
+                text = f"{timeline.log.name} cannot reach {name}. The logs do not show since when."
+                until_ns = past.next_sign_of_life(peer, last_ns) or _until_ns(last_timeline, last)
+                lines = (first.line, last.line)
+                yield LoggedFault(
+                    "unreachable",
+                    (name,),
+                    since_ns,
+                    until_ns,
+                    text,
+                    lines,
+                    is_lost=True,
+                    is_probable=True,
+                    is_begin_seen=False,
+                )
+
+
+def _not_joined(timeline: Timeline) -> Iterator[LoggedFault]:
+    name = timeline.log.name
+    for series in _series(entry for entry in timeline.log.entries if entry.line.msg == NOT_JOINED):
+        first, last = series[0], series[-1]
+        later = timeline.log.between(last.at_ns, NEVER)
+        joined_ns = next((one.at_ns for one in later if one.says is Says.PUBLISHED), _until_ns(timeline, last))
+        # One that joins in the end may just have waited for a large snapshot.
+        if last.line.last_ns - first.line.first_ns >= (10 * NS if joined_ns is None else 10 * _PAUSE_NS):
+            text = f"{name} is running, but has not joined the cluster since it started, and serves no clients."
+            lines = (first.line, last.line)
+            yield LoggedFault(
+                "not_ready",
+                (name,),
+                first.at_ns,
+                joined_ns,
+                text,
+                lines,
+                is_lost=True,
+                is_probable=True,
+                is_begin_seen=False,
+            )

@@ -1,0 +1,105 @@
+"""Outages without an election: the leader paused or had no quorum, and then continued in the same term. Pure.
+
+That happens if too few members are left to replace it, for example because one of them is down already.
+"""
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+from typing import NamedTuple
+
+from helios_desktop.core.sources.etcd_logs.findings.elections import (
+    Succession,
+    contact_ended,
+    has_timed_out,
+    pause_began,
+)
+from helios_desktop.core.sources.etcd_logs.findings.stops import Stops
+from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage
+from helios_desktop.core.sources.etcd_logs.timeline.identities import Span
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, Reign
+from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, Stay
+
+
+class _Absence(NamedTuple):
+    """A time in which a follower had no contact with the leader, or the leader sent nothing.
+
+    until_ns: it lasted at least until then
+    is_back:  the member then went on in the same reign
+    """
+
+    member: str
+    began: Span
+    until_ns: int
+    is_back: bool
+
+
+def find_interruptions(
+    past: ClusterPast, stops: Stops, successions: Sequence[Succession], pauses: Sequence[LoggedFault]
+) -> Iterator[LoggedOutage]:
+    """Yield the outages within each reign. `pauses` are those that leaders measured themselves, in order of time."""
+    ends_ns = {one.old: one.outage.began_ns[1] for one in successions if one.outage is not None}
+    for reign in past.reigns:
+        end_ns = ends_ns.get(reign, NEVER if reign.following is None else reign.following.since_ns)
+        absences = [*_of_leader(past, reign, pauses), *_of_followers(past, stops, reign, end_ns)]
+        yield from _without_quorum(past, reign, [one for one in absences if one.began[1] < one.until_ns], end_ns)
+
+
+def _of_leader(past: ClusterPast, reign: Reign, pauses: Sequence[LoggedFault]) -> Iterator[_Absence]:
+    if (own := reign.own) is None:
+        return
+    first, last = (bisect_left(pauses, at_ns, key=lambda one: one.since_ns) for at_ns in (own.since_ns, own.until_ns))
+    for pause in pauses[first:last]:
+        if pause.members == (past.name(own.member),) and pause.until_ns is not None:
+            # If the others had replaced it, it would soon have stepped down, and none would have returned to it.
+            has_stayed = own.until_ns > pause.until_ns + 2 * past.timers(own.member).longest_ns + DELAY_NS
+            is_back = has_stayed or reign.stays[-1].since_ns > pause.until_ns - DELAY_NS
+            yield _Absence(own.member, pause_began(past, own.member, pause.since_ns), pause.until_ns, is_back)
+
+
+def _of_followers(past: ClusterPast, stops: Stops, reign: Reign, end_ns: int) -> Iterator[_Absence]:
+    stays: dict[str, list[Stay]] = defaultdict(list)
+    for stay in reign.stays:
+        stays[stay.member].append(stay)
+    for member in sorted(past.names.keys() - {reign.leader}):
+        own = stays[member]
+        for stay, after in zip(own, [*own[1:], None], strict=False):
+            if stay.left is not None and has_timed_out(stay):
+                back_ns = after.since_ns if after is not None and after.run is stay.run else None
+                began = contact_ended(past, stay, stay.left)
+                yield _Absence(member, began, back_ns or stay.run.last_ns, back_ns is not None)
+        at_ns = reign.since_ns
+        while (stop := stops.during(member, at_ns, end_ns)) is not None:
+            at_ns = stop.until_ns
+            later = own[bisect_left(own, at_ns, key=lambda one: one.since_ns) :][:1]
+            back_ns = next((one.since_ns for one in later if one.run.since_ns <= at_ns), None)
+            yield _Absence(member, stop.ended, back_ns or at_ns, back_ns is not None)
+
+
+def _without_quorum(past: ClusterPast, reign: Reign, absences: list[_Absence], end_ns: int) -> Iterator[LoggedOutage]:
+    """Yield the times in which the absences added up to an outage, if the reign went on afterwards."""
+
+    def blocks(some: Sequence[_Absence], at_ns: int) -> bool:
+        members = {one.member for one in some}
+        voters = members & past.config(reign.leader, at_ns).voters
+        return reign.leader in members or len(voters) >= past.blocking(reign.leader, at_ns)
+
+    edges = sorted((at_ns, one) for one in absences for at_ns in (one.began[1], one.until_ns) if at_ns < end_ns)
+    present: list[_Absence] = []
+    involved: list[_Absence] = []
+    since_ns = None
+    for at_ns, together in groupby(edges, key=lambda edge: edge[0]):
+        changed = [one for _at_ns, one in together]
+        begun = [one for one in changed if one.until_ns > at_ns]
+        present = [one for one in (*present, *begun) if one.until_ns > at_ns]
+        if blocks(present, at_ns):
+            since_ns, involved = since_ns or at_ns, [*involved, *begun] if since_ns else present
+        elif since_ns is not None:
+            if any(one.is_back for one in changed):
+                lows = sorted(one.began[0] for one in involved)
+                low_ns = next(ns for ns in lows if blocks([one for one in involved if one.began[0] <= ns], since_ns))
+                slack_ns = max(past.timelines[one.member].log.slack_ns for one in changed if one.is_back)
+                ended = (max(since_ns, at_ns - DELAY_NS - slack_ns), at_ns + slack_ns)
+                yield LoggedOutage((max(low_ns, reign.since_ns), max(since_ns, reign.since_ns)), ended)
+            since_ns = None

@@ -1,0 +1,403 @@
+"""Turns the bytes of a log file into the lines that matter. Pure.
+
+Every line is decoded, but of a flood only the worst line per second is redacted and kept, which is the costly part.
+"""
+
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from datetime import UTC, datetime
+from typing import Any, Final
+
+import msgspec
+from msgspec.structs import replace
+
+from helios_desktop.core.sources.etcd_distributions import POD, layout_of
+from helios_desktop.core.sources.etcd_logs.parse.envelopes import (
+    JSON_START,
+    MAX_LINE,
+    Unwrapper,
+    latest_s,
+    seconds_between,
+    split_lines,
+    stamp_s,
+)
+from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
+from helios_desktop.core.sources.etcd_logs.parse.messages import Fields, LineKind, kind_of, known_kind
+from helios_desktop.core.sources.etcd_logs.parse.redaction import kept_fields, scrubbed
+from helios_desktop.core.sources.etcd_logs.parse.text_formats import (
+    console_fields,
+    cut_fields,
+    journal_fields,
+    old_fields,
+)
+from helios_desktop.core.sources.etcd_logs.parse.thinning import joined_ranges, thinned
+
+MAX_LINES: Final = 40_000
+"""Per file. When it has that many lines, they are merged into half as many."""
+MAX_RANGES: Final = 100_000
+_MAX_WRITERS: Final = 256
+_MAX_FLOODS: Final = 512
+_MAX_FLOOD_LINE: Final = 4096
+_MAX_PREFIX: Final = 200
+_MAX_UNDATED: Final = 1000
+_FIRST_S, _LAST_S = 1_356_998_400, 4_102_444_800  # the years 2013 and 2100
+_ZONE_STEP_S: Final = 900
+_NO_ZONE: Final = "It is in etcd's old text format, which has no time zone, so its times are read as UTC."
+_NO_YEAR: Final = (
+    "Its lines have no year and no time zone, so they are read as UTC of the last twelve months. "
+    "For exact times, export it with journalctl -o short-iso-precise."
+)
+_PAGED: Final = "A pager has cut off its lines, so causes may be missing. With journalctl, use --no-pager and --all."
+_ALL_DAMAGED: Final = "Its lines are cut off or have another format. With journalctl, use --no-pager and --all."
+_WHOLE_SECONDS: Final = "Its elections have only whole seconds, so they may have happened up to a second later."
+
+_decode: Final = msgspec.json.Decoder(dict[str, Any]).decode
+_POD: Final = re.compile(r"(?:^|/)[a-z0-9-]+_([a-z0-9.-]+)_[0-9a-f-]{32,36}/[^/]+/\d+\.log[^/]*$")
+_CALLER: Final = re.compile(r"(?:etcdserver|etcdmain|rafthttp|mvcc|v3rpc|v3compactor|traceutil)/|embed/config")
+_AMBIGUOUS: Final = frozenset(
+    {
+        "server error",
+        "request stats",
+        "rejected connection",
+        "repaired",
+        "added member",
+        "removed member",
+        "updated member",
+    }
+)
+_CRASH: Final = re.compile(r"panic: |fatal error: |unexpected fault address |SIG[A-Z]{3,4}: ")
+_UNIT: Final = re.compile(
+    r"([\w@.-]+)\.service: (?:Main process exited|Failed with|Killing|A process .* OOM|Start req)"
+)
+_NAMES: Final = frozenset({"etcd", "etcd-member", "k3s", "k3s-server", "k0scontroller", "snap.microk8s.daemon-etcd"})
+_OUT_OF_MEMORY: Final = re.compile(r"(?:Memory cgroup o|O)ut of memory: Killed process \d+ \(([\w.-]+)\)")
+
+
+@dataclass(slots=True, eq=False)
+class _Writer:
+    """A program on a host that writes lines in one of etcd's formats.
+
+    at_s, stamp: the time of its last line, and that of this line's envelope
+    windows:     per flood, the seconds that one line stands for, if they are more than one
+    is_on_copy:  it runs on a copy of the data. At each start, k3s and RKE2 force a new cluster on one, just to read it
+    undated:     the number, the envelope's time and the fields of its first lines, while no line has had a year
+    """
+
+    is_etcd: bool = False
+    is_on_copy: bool = False
+    total: int = 0
+    unreadable: int = 0
+    at_s: float = 0
+    stamp: str = ""
+    lines: list[LogLine] = field(default_factory=list)
+    seconds: list[tuple[int, int]] = field(default_factory=list)
+    windows: dict[LineKind, int] = field(default_factory=dict)
+    remarks: set[str] = field(default_factory=set)
+    undated: list[tuple[int, str, Fields]] = field(default_factory=list)
+
+
+@dataclass(slots=True)
+class _Flood:
+    """The similar lines of one window of time so far, and the worst of them."""
+
+    window: int
+    first_s: float
+    last_s: float
+    count: int
+    badness: float
+    worst: tuple[int, float, Fields]
+
+
+def parse_log(name: str, chunks: Iterable[bytes], now_s: float = 0) -> list[LogFile]:
+    """Return a `LogFile` for each etcd that has written to a file, or one with a `total` of 0 if there is none.
+
+    now_s: gives the year if no line has one. Without it, such lines are unreadable
+    """
+    parser = _Parser(name, now_s)
+    for lines, has_end in split_lines(chunks):
+        parser.read(lines, has_end=has_end)
+    return parser.finish()
+
+
+def _ns(at_s: float) -> int:
+    return round(at_s * 1e6) * 1000
+
+
+class _Parser:
+    def __init__(self, name: str, now_s: float) -> None:
+        self._name = name
+        self._now_s = now_s
+        self._number = 0
+        self._kept = 0
+        self._unwrapper = Unwrapper()
+        self._plain = _Writer()
+        self._writers = {("", ""): self._plain}
+        self._floods: dict[tuple[_Writer, LineKind, object], _Flood] = {}
+
+    def read(self, lines: list[str], *, has_end: bool) -> None:
+        for line in lines:
+            self._number += 1
+            if line.startswith(JSON_START):
+                self._read_json(self._plain, "", line)
+            elif line and (unwrapped := self._unwrapper.unwrap(line[:MAX_LINE].rstrip("\r"))):
+                host, program, stamp, text = unwrapped
+                if (start := text.find(JSON_START, 0, _MAX_PREFIX)) >= 0:
+                    self._read_json(self._writer(host, program), stamp, text[start:])
+                else:
+                    self._read_text(host, program, stamp, text, has_end=has_end)
+
+    def finish(self) -> list[LogFile]:
+        for writer in self._writers.values():
+            self._add_undated(writer)
+        self._end_floods()
+        writers = [(key, writer) for key, writer in self._writers.items() if writer.is_etcd]
+        if not writers:
+            remarks = {remark for writer in self._writers.values() for remark in writer.remarks}
+            if any(writer.unreadable and not writer.total for writer in self._writers.values()):
+                remarks = remarks or {_ALL_DAMAGED}
+            return [LogFile(self._name, "", (), (), 0, 0, " ".join(sorted(remarks)))]
+        unreadable = len(self._unwrapper.split)
+        if self._plain.total <= 1 and writers[-1][1] is not self._plain:
+            # These lines have lost their envelope, as the first one does if a file is cut.
+            writers = [(key, writer) for key, writer in writers if writer is not self._plain]
+            unreadable += self._plain.total + self._plain.unreadable
+        writers[0][1].unreadable += unreadable
+        pod = _POD.search(self._name)
+        return [
+            LogFile(
+                self._name,
+                host or (pod[1] if pod else ""),
+                tuple(sorted(writer.lines, key=lambda line: line.number)),
+                tuple(joined_ranges(writer.seconds, MAX_RANGES)),
+                writer.total,
+                writer.unreadable,
+                " ".join(sorted(writer.remarks)),
+                layout=POD if pod or self._unwrapper.is_from_pod else layout_of(program),
+            )
+            for (host, program), writer in writers
+        ]
+
+    def _writer(self, host: str, program: str) -> _Writer:
+        if writer := self._writers.get((host, program)):
+            return writer
+        if len(self._writers) > _MAX_WRITERS:
+            self._plain.unreadable += 1
+            return _Writer()
+        return self._writers.setdefault((host, program), _Writer())
+
+    def _read_json(self, writer: _Writer, stamp: str, text: str) -> None:
+        try:
+            if text[-1] == ">":
+                fields = cut_fields(text)
+                writer.remarks.add(_PAGED)
+            else:
+                fields = _decode(text)
+            written = fields["ts"]
+            at_s = datetime.fromisoformat(written).timestamp() if isinstance(written, str) else written
+            self._add(writer, stamp, at_s, fields, len(text))
+        except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
+            writer.unreadable += 1
+            # After a crash, the next line continues one that was written in part.
+            if (start := text.rfind(JSON_START)) > 0:
+                self._read_json(writer, stamp, text[start:])
+
+    def _add(self, writer: _Writer, stamp: str, at_s: float, fields: Fields, length: int) -> None:
+        """Count a line, and keep it if it matters. Raises `ValueError`, `KeyError` or `TypeError` if it is damaged."""
+        message, level = fields["msg"], fields["level"]
+        if not (_FIRST_S < at_s < _LAST_S and isinstance(message, str) and isinstance(level, str)):
+            raise ValueError
+        kind = kind_of(message, level)
+        if kind is None and message == "retrying of unary invoker failed":
+            return  # etcd's client writes that, for example in the API server of k3s
+        if not writer.is_etcd:
+            writer.is_etcd = _is_etcd(message, str(fields.get("caller")))
+        second = int(at_s)
+        if message == "starting an etcd server":
+            writer.is_on_copy = str(fields.get("data-dir")).endswith("/etcd-tmp")
+        if kind is None or (writer.is_on_copy and level not in {"fatal", "panic"}):
+            pass
+        elif kind.rank is None or length > _MAX_FLOOD_LINE:
+            if kind.rank is None:
+                self._end_floods()  # so that lines stay before or after an event
+            self._keep(writer, self._number, at_s, fields)
+        else:
+            same, badness = kind.rank(fields)
+            window, key = second // writer.windows.get(kind, 1), (writer, kind, same)
+            flood = self._floods.get(key)
+            if flood is not None and flood.window == window:
+                flood.count += 1
+                flood.last_s = at_s
+                if badness > flood.badness:
+                    flood.badness, flood.worst = badness, (self._number, at_s, fields)
+            else:
+                self._begin_flood(key, _Flood(window, at_s, at_s, 1, badness, (self._number, at_s, fields)))
+        if second != int(writer.at_s) and not writer.is_on_copy:
+            self._add_second(writer, second)
+        writer.total += 1
+        writer.at_s, writer.stamp = at_s, stamp
+
+    def _add_second(self, writer: _Writer, second: int) -> None:
+        seconds = writer.seconds
+        if seconds and seconds[-1][0] <= second <= seconds[-1][1] + 1:
+            seconds[-1] = seconds[-1][0], max(second, seconds[-1][1])
+            return
+        seconds.append((second, second))
+        if len(seconds) > (limit := MAX_RANGES // len(self._writers)) * 2:
+            writer.seconds = joined_ranges(seconds, limit)
+
+    def _begin_flood(self, key: tuple[_Writer, LineKind, object], flood: _Flood) -> None:
+        if earlier := self._floods.get(key):
+            self._keep_flood(key[0], earlier)
+        elif len(self._floods) >= _MAX_FLOODS:
+            self._end_floods()
+        self._floods[key] = flood
+
+    def _end_floods(self) -> None:
+        for (writer, _, _), flood in self._floods.items():
+            self._keep_flood(writer, flood)
+        self._floods.clear()
+
+    def _keep_flood(self, writer: _Writer, flood: _Flood) -> None:
+        times = flood.first_s, flood.worst[1], flood.last_s
+        self._keep(writer, *flood.worst, flood.count, (_ns(min(times)), _ns(max(times))) if flood.count > 1 else None)
+
+    def _keep(
+        self,
+        writer: _Writer,
+        number: int,
+        at_s: float,
+        fields: Fields,
+        count: int = 1,
+        span_ns: tuple[int, int] | None = None,
+    ) -> None:
+        level, message = scrubbed(fields["level"]), scrubbed(fields["msg"])
+        line = LogLine(self._name, number, _ns(at_s), level, message, kept_fields(fields), count, span_ns)
+        if message == "starting an etcd server" and _continues_start(writer, line):
+            writer.lines[-1] = replace(writer.lines[-1], fields={**writer.lines[-1].fields, **line.fields})
+            return
+        writer.lines.append(line)
+        self._kept += 1
+        if self._kept >= MAX_LINES:
+            writers = self._writers.values()
+            results = thinned([one.lines for one in writers], MAX_LINES // 2)
+            for one, (lines, windows) in zip(writers, results, strict=True):
+                one.lines = lines
+                one.windows |= windows
+            self._kept = min(sum(len(one.lines) for one in writers), MAX_LINES * 3 // 4)
+
+    def _read_text(self, host: str, program: str, stamp: str, text: str, *, has_end: bool) -> None:
+        """Read a line that is not JSON: another format of etcd, a crash, systemd, or other output."""
+        try:
+            if fields := console_fields(text):
+                at_s = datetime.fromisoformat(fields["ts"]).timestamp()
+                self._add(self._writer(host, program), stamp, at_s, fields, len(text))
+            elif fields := old_fields(text):
+                if not has_end and fields["level"] != "fatal":
+                    raise ValueError  # noqa: TRY301 - a number at its end can be cut, so it is as damaged as the others
+                writer = self._writer(host, program)
+                if writer.undated:
+                    self._add_undated(writer, _old_time_s(writer, fields["ts"], stamp), stamp)
+                self._add(writer, stamp, _old_time_s(writer, fields["ts"], stamp), fields, len(text))
+            elif "etcd" in program and (fields := journal_fields(text)):
+                # As a service, etcd 3.4 leaves the time and the level to the journal.
+                writer = self._writer(host, program)
+                if at_s := _time_s(writer, stamp):
+                    self._add(writer, stamp, at_s, fields, len(text))
+                else:
+                    writer.undated.append((self._number, stamp, fields))
+                    if len(writer.undated) * len(self._writers) >= _MAX_UNDATED or len(text) > _MAX_FLOOD_LINE:
+                        self._add_undated(writer)
+            elif text.startswith('{"') and all(f'"{name}":' in text for name in ("level", "ts", "caller", "msg")):
+                self._read_json(self._writer(host, program), stamp, text)  # a collector has sorted its fields
+            elif self._number == 1 and text.endswith("}") and '":' in text and not text.startswith("{"):
+                self._plain.unreadable += 1
+            else:
+                self._read_about(host, program, stamp, text)
+        except (ValueError, TypeError, OverflowError, RecursionError):
+            self._writer(host, program).unreadable += 1
+
+    def _add_undated(self, writer: _Writer, later_s: float = 0, later_stamp: str = "") -> None:
+        """Add the lines that wait for a year: that of a later line of Raft, or else the most recent one."""
+        waiting, writer.undated, present = writer.undated, [], self._number
+        for number, stamp, fields in waiting:
+            self._number = number
+            if later_s:
+                at_s = later_s - seconds_between(stamp, later_stamp)
+            else:
+                at_s = latest_s(stamp, self._now_s)
+                writer.remarks.add(_NO_YEAR)
+            try:
+                self._add(writer, stamp, at_s, fields, 0)
+            except ValueError:
+                writer.unreadable += 1
+        self._number = present
+
+    def _read_about(self, host: str, program: str, stamp: str, text: str) -> None:
+        """Keep the first line of a crash, and what systemd or the kernel says about the end of etcd's process."""
+        if _CRASH.match(text):
+            level, writer = "panic", self._writers.get((host, program))
+        elif program in {"systemd", "kernel", ""} and (found := _UNIT.match(text) or _OUT_OF_MEMORY.match(text)):
+            level, text = "systemd", text if found.re is _UNIT else found[0]
+            writer = self._writer_named(host, found[1])
+        else:
+            return
+        if writer:
+            self._add_undated(writer)  # a start can fail before Raft has written a line
+        if writer and writer.is_etcd and _FIRST_S < (at_s := _time_s(writer, stamp)) < _LAST_S:
+            self._keep(writer, self._number, at_s, {"level": level, "msg": text})
+
+    def _writer_named(self, host: str, name: str) -> _Writer | None:
+        """Return the writer that a unit or process belongs to, if there is no doubt."""
+        if writer := self._writers.get((host, name)):
+            return writer
+        # The program can have another name than its unit, as k0s has, and `journalctl -o cat` shows none.
+        on_host = [writer for (other, _), writer in self._writers.items() if other == host and writer.is_etcd]
+        return on_host[0] if name in _NAMES and len(on_host) == 1 else None
+
+
+def _is_etcd(message: str, caller: str) -> bool:
+    """Return whether a line can only be etcd's. Many other programs have its format, and a few of its messages."""
+    return bool(_CALLER.match(caller)) or (known_kind(message) is not None and message not in _AMBIGUOUS)
+
+
+def _continues_start(writer: _Writer, line: LogLine) -> bool:
+    """Return whether a line adds a setting to the line before: the old text format has a line for each."""
+    last = writer.lines[-1] if writer.lines else None
+    return (
+        last is not None
+        and last.msg == line.msg
+        and len(line.fields) == 1
+        and not line.fields.keys() & last.fields.keys()
+    )
+
+
+def _time_s(writer: _Writer, stamp: str) -> float:
+    """Return the time of a line that has none of its own; 0 if it is unknown."""
+    at_s = stamp_s(stamp)
+    if at_s is None:
+        if not writer.at_s:
+            return 0
+        # syslog's time has no year and no zone, so it is taken relative to etcd's last line.
+        at_s = (writer.at_s if "." in stamp else int(writer.at_s)) + seconds_between(writer.stamp, stamp)
+    return _not_before_last(writer, at_s)
+
+
+def _not_before_last(writer: _Writer, at_s: float) -> float:
+    """Return a time that may have been rounded down, but keep the order of the lines."""
+    return writer.at_s if 0 < writer.at_s - at_s < 1 else at_s
+
+
+def _old_time_s(writer: _Writer, written: str, stamp: str) -> float:
+    """Return the time of a line in the old text format, with the zone and the precision of its envelope."""
+    at_s, outer_s = datetime.fromisoformat(written).replace(tzinfo=UTC).timestamp(), stamp_s(stamp)
+    if outer_s is None:
+        writer.remarks.add(_NO_ZONE)
+    else:
+        at_s += round((outer_s - at_s) / _ZONE_STEP_S) * _ZONE_STEP_S
+    if "." in written:
+        return at_s
+    if outer_s is not None and "." in stamp:
+        return outer_s
+    writer.remarks.add(_WHOLE_SECONDS)
+    return _not_before_last(writer, at_s)

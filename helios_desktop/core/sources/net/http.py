@@ -1,0 +1,202 @@
+"""The HTTP client of all sources, and so the one place where a password or token leaves this program over HTTP."""
+
+import asyncio
+import socket
+import time
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from email.utils import mktime_tz, parsedate_tz
+from typing import Any, Final
+
+import aiohttp
+from aiohttp import hdrs
+from aiohttp.abc import ResolveResult
+from yarl import URL
+
+from helios_desktop.core.model.formatting import size_text
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_request
+from helios_desktop.core.sources.net.proxies import proxy_of
+from helios_desktop.core.sources.net.redaction import Redactor
+from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
+from helios_desktop.core.system.version import PROGRAM, program_version
+
+CONNECT_TIMEOUT_S: Final = 10.0
+_READ_BYTES: Final = 256 * 1024
+"""aiohttp inflates about as much ahead as is asked for at once."""
+
+
+class HttpClient:
+    """Sends requests to one server. Create it on a running event loop, and `close` it.
+
+    A request with a secret is sent over TLS, or directly to a loopback address, also if the address came from a
+    server. Otherwise it fails with `Cause.PLAIN_TEXT`, unless the endpoint allows that. Redirects are not followed.
+
+    redactor: knows the credentials and the password of the proxy. Add each token that is sent
+    """
+
+    def __init__(
+        self,
+        endpoint: Endpoint,
+        *,
+        reuses_connections: bool,
+        middlewares: Sequence[aiohttp.ClientMiddlewareType] = (),
+        traces: Sequence[aiohttp.TraceConfig] = (),
+    ) -> None:
+        address = endpoint.address
+        self.redactor = Redactor(endpoint.credentials.password, endpoint.credentials.token)
+        self._address = address
+        self._tls = endpoint.tls
+        headers = {hdrs.USER_AGENT: f"{PROGRAM}/{program_version()}"}
+        if address.server_name != address.host:
+            headers[hdrs.HOST] = replace(address, host=address.server_name).host_and_port
+
+        def open_session(**limits: Any) -> aiohttp.ClientSession:
+            return aiohttp.ClientSession(
+                # A name may resolve to another address next time.
+                connector=aiohttp.TCPConnector(force_close=not reuses_connections, use_dns_cache=False, **limits),
+                cookie_jar=aiohttp.DummyCookieJar(),
+                timeout=aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S),
+                headers=headers,
+                trust_env=False,  # it would also read passwords from ~/.netrc; `proxy_of` reads the proxy
+                middlewares=middlewares,
+                trace_configs=list(traces),
+            )
+
+        self._anywhere = open_session()
+        # It has its own connections, so that a secret never reuses one that was opened without the check.
+        self._loopback_only = None
+        if not (address.is_encrypted or endpoint.allows_plain_text):
+            self._loopback_only = open_session(resolver=_LoopbackResolver(), socket_factory=_loopback_socket)
+
+    async def close(self) -> None:
+        """Close all connections."""
+        await self._anywhere.close()
+        if self._loopback_only is not None:
+            await self._loopback_only.close()
+
+    @asynccontextmanager
+    async def request(
+        self, method: str, path: str, timeout_s: float, *, has_secret: bool = True, **options: Any
+    ) -> AsyncIterator[aiohttp.ClientResponse]:
+        """Send a request with these options of aiohttp, and yield the response.
+
+        The time limit includes reading it. Raises `CallError`, also if reading fails.
+        """
+        async with (
+            self._route(timeout_s, has_secret=has_secret) as (session, route),
+            session.request(method, self._address.http_url(path), allow_redirects=False, **route, **options) as reply,
+        ):
+            yield reply
+
+    async def open_socket(self, url: str, timeout_s: float, **options: Any) -> aiohttp.ClientWebSocketResponse:
+        """Open a WebSocket of this server with these options of aiohttp. Raises `CallError`.
+
+        aiohttp follows a redirect here, unless one of the `middlewares` rejects it.
+        """
+        async with self._route(timeout_s, has_secret=True) as (session, route):
+            opened: aiohttp.ClientWebSocketResponse = await session.ws_connect(url, **route, **options)
+            return opened
+
+    @asynccontextmanager
+    async def _route(
+        self, timeout_s: float, *, has_secret: bool
+    ) -> AsyncIterator[tuple[aiohttp.ClientSession, dict[str, Any]]]:
+        """Yield the session and the options for a request, and turn its errors into a `CallError`."""
+        if has_secret and self._loopback_only is not None:
+            session, proxy = self._loopback_only, None
+        else:
+            session, proxy = self._anywhere, proxy_of(self._address)
+        if proxy is not None and proxy.password:
+            self.redactor.remember(proxy.password)
+        try:
+            async with asyncio.timeout(timeout_s):
+                yield session, {"proxy": proxy, **self._tls_options()}
+        except (aiohttp.ClientError, *CONNECT_ERRORS) as error:
+            failure = await self._diagnose(error, proxy)
+            raise CallError(Failure(failure.cause, self.redactor.detail(failure.detail))) from None
+
+    async def _diagnose(self, error: BaseException, proxy: URL | None) -> Failure:
+        failure = failure_of_request(error, self._address, proxy)
+        if not self._address.is_encrypted or failure.cause not in {Cause.TLS, Cause.UNREACHABLE}:
+            return failure
+        if failure.cause is Cause.TLS or isinstance(error, aiohttp.ClientConnectorError):
+            return await diagnose(error, self._address, self._tls)
+        return await diagnose_closed(self._address, self._tls) or failure
+
+    def _tls_options(self) -> dict[str, Any]:
+        if not self._address.is_encrypted:
+            return {}
+        return {"ssl": self._tls.context(), "server_hostname": self._tls.name_of(self._address)}
+
+
+class _LoopbackResolver(aiohttp.ThreadedResolver):
+    """Resolves a name only to addresses of this machine. Any name, even localhost, can belong to another one."""
+
+    async def resolve(
+        self, host: str, port: int = 0, family: socket.AddressFamily = socket.AF_INET
+    ) -> list[ResolveResult]:
+        """Raises `CallError` if the name belongs to another machine."""
+        results = await super().resolve(host, port, family)
+        local = [result for result in results if Address("http", result["host"], port).is_loopback]
+        if not local:
+            raise CallError(Failure(Cause.PLAIN_TEXT, f"{host} is {results[0]['host']}" if results else host))
+        return local
+
+
+def _loopback_socket(address_info: aiohttp.AddrInfoType) -> socket.socket:
+    """Return a socket for an address of this machine, or raise `CallError`. aiohttp does not resolve IP addresses."""
+    family, kind, protocol, _name, (host, *_rest) = address_info
+    if not Address("http", host, 0).is_loopback:
+        raise CallError(Failure(Cause.PLAIN_TEXT, host))
+    return socket.socket(family, kind, protocol)
+
+
+async def read_whole_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
+    """Return the body of a response. Raises `CallError` if it is larger, before or after inflating.
+
+    aiohttp inflates only as much as is read.
+    """
+    body = await read_body(response, max_bytes + 1)
+    if max(len(body), response.content.total_raw_bytes if body else 0) > max_bytes:
+        raise CallError(Failure(Cause.MESSAGE_TOO_BIG, f"{response.url.path}: more than {size_text(max_bytes)}"))
+    return body
+
+
+async def read_body(response: aiohttp.ClientResponse, max_bytes: int) -> bytes:
+    """Return the body of a response, or its first `max_bytes`."""
+    body = bytearray()
+    while len(body) < max_bytes:
+        chunk = await response.content.read(min(max_bytes - len(body), _READ_BYTES))
+        if not chunk:
+            break
+        body += chunk
+    return bytes(body)
+
+
+_MAX_RETRY_AFTER_S: Final = 86_400.0
+
+
+def parse_date(headers: Mapping[str, str], name: str = "Date") -> int | None:
+    """Return the time in a header in seconds since the epoch; None if it is missing or invalid."""
+    parts = parsedate_tz(headers.get(name, ""))
+    try:
+        return None if parts is None else mktime_tz(parts)
+    except (ValueError, OverflowError):
+        return None
+
+
+def parse_retry_after(headers: Mapping[str, str]) -> float:
+    """Return how many seconds `Retry-After` asks to wait, 0 if it is missing or invalid (RFC 9110 §10.2.3)."""
+    text = headers.get("Retry-After", "").strip()
+    if text.isascii() and text.isdecimal():
+        wait_s = float(text)
+    else:
+        # Use the server's clock if it sends the time, since this machine's may differ.
+        until_s, now_s = parse_date(headers, "Retry-After"), parse_date(headers)
+        wait_s = 0.0 if until_s is None else until_s - (time.time() if now_s is None else now_s)
+    return min(max(0.0, wait_s), _MAX_RETRY_AFTER_S)

@@ -1,0 +1,105 @@
+"""Maps the errors of aiohttp, ssl and the system to a `Failure`."""
+
+import errno
+import os
+import socket
+import ssl
+from typing import Final
+
+import aiohttp
+from yarl import URL
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import Failure, detail_of
+from helios_desktop.core.sources.net.tls import TrustError
+
+CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
+"""What can go wrong while connecting. The errors of ssl and timeouts are OSErrors."""
+_CLOSED: Final = "closed without a response"
+_PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"})
+"""The reasons that OpenSSL reports if a server answers a TLS handshake in plain text."""
+
+
+def failure_of_request(error: BaseException, address: Address, proxy: URL | None) -> Failure:
+    """Return the failure for an error of a request to `address`, which went through `proxy` if it is not None.
+
+    An error of another kind is raised again.
+    """
+    if isinstance(error, aiohttp.ClientHttpProxyError):
+        return Failure(Cause.PROXY, f"{error.status} {error.message}")
+    if isinstance(error, aiohttp.ClientConnectorError) and proxy is not None and error.host == proxy.raw_host:
+        proxy_failure = failure_of_error(error, Address("http", error.host, error.port or 80))
+        return Failure(Cause.PROXY, proxy_failure.detail)
+    return failure_of_error(error, address)
+
+
+def failure_of_error(error: BaseException, address: Address) -> Failure:
+    """Return the failure for an error of aiohttp, ssl or the system while connecting to `address`.
+
+    An error of another kind is raised again.
+    """
+    error = ssl_error_in(error) or error
+    match error:
+        case ssl.SSLError() | TrustError() if not isinstance(error, ssl.SSLEOFError):
+            cause, text = Cause.TLS, _tls_text(error)
+        case aiohttp.ClientConnectorDNSError():
+            cause, text = Cause.UNKNOWN_HOST, error.strerror or "unknown host"
+        case aiohttp.WSServerHandshakeError():
+            cause, text = Cause.NOT_HELIOS, f"{error.status}, {error.message}"
+        case aiohttp.ClientResponseError():
+            # aiohttp could not parse the response. Its own message quotes it, so it is not used.
+            cause, text = Cause.NOT_HELIOS, "the response is not HTTP"
+        case aiohttp.InvalidURL() | UnicodeError():
+            # A label of more than 63 characters fails only when the resolver encodes it.
+            cause, text = Cause.UNKNOWN_HOST, "not a valid host"
+        case TimeoutError():
+            cause, text = Cause.TIMEOUT, "no response in time"
+        case aiohttp.ClientConnectorError():
+            cause, text = _cause_of_os_error(error.os_error)
+        case aiohttp.ServerDisconnectedError() | aiohttp.ClientPayloadError():
+            hint = "" if address.is_encrypted else "; the port may require https"
+            cause, text = Cause.UNREACHABLE, _CLOSED + hint
+        case OSError():
+            cause, text = _cause_of_os_error(error)
+        case aiohttp.ClientError():
+            cause, text = Cause.UNREACHABLE, type(error).__name__
+        case _:
+            raise error
+    return Failure(cause, detail_of(f"{address.host_and_port}: {text}"))
+
+
+def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:
+    """Return the error of ssl that this is or wraps, None if there is none."""
+    found = None
+    while error is not None:
+        found = error if isinstance(error, ssl.SSLError) else found
+        error = error.__cause__
+    # The end of a connection is not a failure of TLS, even if the server did not announce it.
+    return None if isinstance(found, ssl.SSLEOFError) else found
+
+
+def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
+    if isinstance(error, ssl.SSLEOFError):
+        return Cause.UNREACHABLE, _CLOSED
+    text = os.strerror(error.errno) if error.errno else str(error) or _CLOSED
+    if isinstance(error, socket.gaierror):
+        return Cause.UNKNOWN_HOST, error.strerror or "unknown host"
+    if isinstance(error, ConnectionRefusedError) or error.errno == errno.ECONNREFUSED:
+        return Cause.REFUSED, text
+    if isinstance(error, TimeoutError) or error.errno == errno.ETIMEDOUT:
+        return Cause.TIMEOUT, text
+    # If a name has several addresses and all fail, asyncio joins the messages and leaves out the error number.
+    if error.errno is None and f"[Errno {errno.ECONNREFUSED}]" in text:
+        return Cause.REFUSED, os.strerror(errno.ECONNREFUSED)
+    return Cause.UNREACHABLE, text
+
+
+def _tls_text(error: BaseException) -> str:
+    if not isinstance(error, ssl.SSLError):
+        return str(error).removesuffix(".")
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return f"certificate not trusted: {error.verify_message}"
+    if error.reason in _PLAIN_TEXT_ERRORS:
+        return "the port does not use TLS"
+    return f"TLS failed: {error.reason or error.strerror or 'closed during the handshake'}"

@@ -1,0 +1,152 @@
+"""Opens a stream to a server: over TCP, a unix socket or a proxy, with or without TLS."""
+
+import asyncio
+import base64
+import errno
+import os
+import re
+import socket
+import ssl
+import sys
+from contextlib import ExitStack
+from typing import Any, Final
+
+from aiohappyeyeballs import start_connection
+from yarl import URL
+
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
+from helios_desktop.core.sources.net.proxies import proxy_of
+from helios_desktop.core.sources.net.redaction import Redactor
+from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.core.sources.net.x509 import X509, read_der
+
+HAPPY_EYEBALLS_DELAY_S: Final = 0.25
+"""How long to wait before the next IP address of a name is tried in parallel, as in aiohttp."""
+_MAX_RECEIVED_BYTES: Final = 64 * 1024
+_IP_ADDRESS: Final = re.compile(r"[\d.]+|.*:.*")
+_STATUS_LINE: Final = re.compile(rb"HTTP/1\.[01] (\d{3}[^\r\n]*)")
+_END_OF_HEADERS: Final = b"\r\n\r\n"
+
+
+class Receiver(asyncio.Protocol):
+    """Keeps the first bytes that arrive on a stream, and how it ended."""
+
+    def __init__(self) -> None:
+        self.received = b""
+        self.is_lost = False
+        self.error: Exception | None = None
+        self._changed = asyncio.Event()
+
+    def data_received(self, data: bytes) -> None:
+        """Keep the data, up to a limit."""
+        self.received += data[: _MAX_RECEIVED_BYTES - len(self.received)]
+        self._changed.set()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Keep the error."""
+        self.is_lost, self.error = True, exc
+        self._changed.set()
+
+    async def wait_for(self, mark: bytes = b"") -> None:
+        """Wait until these bytes have arrived, or any if they are empty; or until nothing more can be kept."""
+        while not (
+            self.is_lost or (self.received and mark in self.received) or len(self.received) == _MAX_RECEIVED_BYTES
+        ):
+            self._changed.clear()
+            await self._changed.wait()
+
+
+async def open_stream(
+    address: Address, protocol: asyncio.Protocol, tls: ssl.SSLContext | None = None, server_name: str = ""
+) -> asyncio.Transport:
+    """Connect `protocol` to a server, without a time limit. It uses TLS only with `tls`, whatever the address says.
+
+    Raises `CallError` if a proxy fails, otherwise one of `CONNECT_ERRORS`.
+    """
+    proxy = proxy_of(address)
+    if proxy is None:
+        return await _connect(address, protocol, tls, server_name)
+    with ExitStack() as on_failure:
+        transport, receiver = await _open_tunnel(proxy, address, on_failure)
+        if tls is not None:
+            receiver = Receiver()
+            secured = await asyncio.get_running_loop().start_tls(transport, receiver, tls, **_tls_options(server_name))
+            transport = secured or transport
+        if receiver.is_lost or transport.is_closing():
+            raise receiver.error or ConnectionResetError
+        # The server can send something before this task continues.
+        transport.set_protocol(protocol)
+        protocol.connection_made(transport)
+        if receiver.received:
+            protocol.data_received(receiver.received)
+        on_failure.pop_all()
+        return transport
+
+
+def certificate_of(transport: asyncio.Transport) -> X509 | None:
+    """Return the certificate that the server has presented, trusted or not; None if there is none."""
+    connection = transport.get_extra_info("ssl_object")
+    return None if connection is None else read_der(connection.getpeercert(binary_form=True) or b"")
+
+
+async def _connect(
+    address: Address, protocol: asyncio.Protocol, tls: ssl.SSLContext | None, server_name: str
+) -> asyncio.Transport:
+    loop, options = asyncio.get_running_loop(), _tls_options(server_name) if tls else {}
+    if not address.is_socket:
+        where = await _destination(address)
+        transport, _protocol = await loop.create_connection(lambda: protocol, ssl=tls, **options, **where)
+        return transport
+    if sys.platform == "win32":
+        raise OSError("unix sockets are not supported on Windows")
+    path = re.sub("^@", "\0", address.host)  # Go's notation for Linux's abstract sockets
+    try:
+        transport, _protocol = await loop.create_unix_connection(lambda: protocol, path, ssl=tls, **options)
+    except FileNotFoundError:
+        # A server deletes its socket when it stops.
+        raise ConnectionRefusedError(os.strerror(errno.ENOENT)) from None
+    return transport
+
+
+def _tls_options(server_name: str) -> dict[str, Any]:
+    # If it is cancelled just as the handshake ends, asyncio keeps the socket until the server replies to its close, or
+    # for 30 s. It does not accept a timeout of 0.
+    return {"server_hostname": server_name, "ssl_shutdown_timeout": sys.float_info.min}
+
+
+async def _destination(address: Address) -> dict[str, Any]:
+    """Return the arguments of `create_connection`: an IP address, or a socket that is connected to one of a name's."""
+    if _IP_ADDRESS.fullmatch(address.host):
+        return {"host": address.host, "port": address.port}
+    # As aiohttp does it. uvloop, on which the gateway runs, cannot try several addresses in parallel.
+    found = await asyncio.get_running_loop().getaddrinfo(address.host, address.port, type=socket.SOCK_STREAM)
+    return {"sock": await start_connection(found, happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S)}
+
+
+async def _open_tunnel(proxy: URL, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:
+    """Return a stream that the proxy forwards, and what has arrived from the server. Raises `CallError`."""
+    server = Address("https" if proxy.scheme == "https" else "http", proxy.raw_host or "", proxy.port or 0)
+    receiver = Receiver()
+    try:
+        target = address.host_and_port.encode("ascii" if address.host.isascii() else "idna")
+        transport = await _connect(server, receiver, Tls().context() if server.is_encrypted else None, server.host)
+    except CONNECT_ERRORS as error:
+        raise CallError(Failure(Cause.PROXY, failure_of_error(error, server).detail)) from None
+    on_failure.callback(transport.abort)
+    lines = [b"CONNECT %s HTTP/1.1" % target, b"Host: " + target]
+    login = base64.b64encode(f"{proxy.user}:{proxy.password or ''}".encode())
+    if proxy.user:
+        lines.append(b"Proxy-Authorization: Basic " + login)
+    transport.write(b"\r\n".join(lines) + _END_OF_HEADERS)
+    await receiver.wait_for(_END_OF_HEADERS)
+    headers, has_end, receiver.received = receiver.received.partition(_END_OF_HEADERS)
+    status = _STATUS_LINE.match(headers)
+    if status is None or not has_end:
+        raise CallError(Failure(Cause.PROXY, detail_of(f"{server.host_and_port}: no valid response")))
+    if not status[1].startswith(b"2"):
+        redactor = Redactor(proxy.password or "", login.decode())
+        raise CallError(Failure(Cause.PROXY, redactor.detail(status[1].decode(errors="replace"))))
+    return transport, receiver

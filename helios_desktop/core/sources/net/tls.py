@@ -1,0 +1,143 @@
+"""TLS for all sources: the trusted certificates, the client certificate, and their renewal without a restart."""
+
+import ctypes
+import functools
+import logging
+import os
+import ssl
+import sys
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.x509 import X509, read_pem
+
+HTTP_1: Final = "http/1.1"
+HTTP_2: Final = "h2"
+"""The names of the protocols in ALPN."""
+
+NOT_VERIFIED: Final = "Certificates are not verified, so anyone on the network path can pose as this cluster."
+NOT_VERIFIED_ADVICE: Final = "Set a CA file instead of skipping the verification."
+
+_log = logging.getLogger(__name__)
+
+
+class TrustError(ValueError):
+    """The CA file, the client certificate or its key cannot be used. The message is a sentence for the user."""
+
+
+@dataclass(frozen=True)
+class Tls:
+    """The TLS settings for the servers of one cluster. Files are in PEM format, "" for none.
+
+    ca_file:      certificates to trust instead of the system's
+    cert_file:    the client certificate; key_file: its private key, "" if that is in `cert_file`
+    server_name:  the name in the servers' certificates, "" for the host of each address
+    skips_verify: accept any certificate, so that anyone on the network path can pose as the server
+    """
+
+    ca_file: str = ""
+    cert_file: str = ""
+    key_file: str = ""
+    server_name: str = ""
+    skips_verify: bool = False
+    _contexts: dict[str, tuple[object, ssl.SSLContext]] = field(
+        default_factory=dict, init=False, repr=False, compare=False
+    )
+    """By protocol: the version of the files that was last tried, and the last context that could be loaded."""
+
+    @property
+    def is_requested(self) -> bool:
+        """Whether there is a setting that makes sense only with TLS."""
+        return self != Tls()
+
+    def name_of(self, address: Address) -> str:
+        """Return the name that the certificate of this server must have."""
+        return self.server_name or address.server_name
+
+    def context(self, protocol: str = HTTP_1) -> ssl.SSLContext:
+        """Return the context for a new connection. It is the same object until one of the files changes.
+
+        Certificate and key are never renewed at the same instant. So if the files cannot be loaded, the last context
+        stays in use. If there is none, raises `TrustError`.
+        """
+        version = tuple(_version(path) for path in (self.ca_file, self.cert_file, self.key_file) if path)
+        tried, context = self._contexts.get(protocol, (None, None))
+        if context is None:
+            context = self.load(protocol)
+        elif version != tried:
+            try:
+                context = self.load(protocol)
+            except TrustError as error:
+                _log.warning("the earlier certificates stay in use: %s", error)
+        self._contexts[protocol] = version, context
+        return context
+
+    def load(self, protocol: str = HTTP_1) -> ssl.SSLContext:
+        """Return a new context from the files as they are now. Raises `TrustError`."""
+        path = self.ca_file
+        try:
+            context = ssl.create_default_context(cafile=rereadable(path) or None)
+            if self.cert_file:
+                path = self.cert_file
+                context.load_cert_chain(rereadable(path), rereadable(self.key_file) or None, password=self._no_password)
+        except TrustError:
+            raise
+        except ssl.SSLError:
+            raise TrustError(self._invalid(path)) from None
+        except OSError as error:
+            # OpenSSL does not say which of the two files it cannot read.
+            path = self.key_file or path if path == self.cert_file and os.access(path, os.R_OK) else path
+            reason = error.strerror or os.strerror(error.errno or 0)
+            raise TrustError(f"Cannot read {path}: {reason}. Check the path and its permissions.") from None
+        except ValueError:  # the file of saved clusters can contain a null character
+            raise TrustError(f"Cannot read {path}: invalid file name. Check the path and its permissions.") from None
+        # Go, and so etcdctl, accepts a CA without a key usage, and trusts an intermediate CA by itself.
+        context.verify_flags = context.verify_flags & ~ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
+        if self.skips_verify:
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.set_alpn_protocols([protocol])
+        return context
+
+    def _invalid(self, path: str) -> str:
+        if path != self.cert_file:
+            return f"{path} contains no certificates. Choose a PEM file."
+        if not self.key_file:
+            return f"{path} does not contain both a certificate and its private key. Specify the key's file, too."
+        return f"{path} and its private key do not match, or are not PEM files. Check both."
+
+    def _no_password(self) -> str:
+        """Prevent OpenSSL from asking for the password of a key at the terminal."""
+        path = self.key_file or self.cert_file
+        raise TrustError(f"The private key in {path} is encrypted. Use a key without a passphrase.")
+
+
+def rereadable(path: str) -> str:
+    """Return a path that can be read repeatedly, also if this is a pipe, as with `<(…)` in a shell. Raises OSError."""
+    return _copy_in_memory(path) if sys.platform == "linux" and path and Path(path).is_fifo() else path
+
+
+@functools.cache
+def _copy_in_memory(path: str) -> str:
+    # The Python builds of conda-forge lack `os.memfd_create`. 1 is MFD_CLOEXEC.
+    copy = Path(f"/proc/self/fd/{ctypes.CDLL(None).memfd_create(b'pem', 1)}")
+    copy.write_bytes(Path(path).read_bytes())
+    return str(copy)
+
+
+def _version(path: str) -> object:
+    """Return a value that changes if the file is written or replaced, or a link to it is."""
+    try:
+        status = Path(rereadable(path)).stat()
+    except (OSError, ValueError):
+        return None
+    return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+
+
+def client_certificate(tls: Tls) -> X509 | None:
+    """Return the client certificate as it is in its file now; None if there is none."""
+    try:
+        return read_pem(Path(rereadable(tls.cert_file)).read_bytes()) if tls.cert_file else None
+    except OSError:
+        return None

@@ -1,0 +1,166 @@
+"""Finds out what exactly is wrong with TLS. The first error rarely says that, so this connects once more.
+
+`failures.py` chooses the next step by the wording of these details.
+"""
+
+import asyncio
+import ssl
+import time
+from contextlib import suppress
+from typing import Final
+
+from helios_desktop.core.model.formatting import TimeStyle, date_time_text
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error, ssl_error_in
+from helios_desktop.core.sources.net.streams import Receiver, certificate_of, open_stream
+from helios_desktop.core.sources.net.tls import HTTP_1, Tls, TrustError, client_certificate
+
+PROBE_TIMEOUT_S: Final = 1.5
+REJECTION_WITHIN_S: Final = 0.5
+"""How long after the handshake a rejection can arrive, in addition to twice the time of the handshake."""
+EXPIRED: Final = 10
+_NOT_YET_VALID: Final = 9
+_UNKNOWN_ISSUER: Final = frozenset({2, 18, 19, 20, 21})
+_WRONG_NAME: Final = frozenset({62, 64})
+"""OpenSSL's codes for a certificate that it does not accept."""
+_HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
+"""With empty settings. It is not a request, but any HTTP server responds to it."""
+_TLS_ALERT: Final = b"\x15"
+_MAX_HOSTS: Final = 5
+_ANY_SERVER: Final = Tls(skips_verify=True)
+
+
+async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
+    """Return the failure for an error while connecting. This takes up to `PROBE_TIMEOUT_S`."""
+    inner, text = ssl_error_in(error), ""
+    if isinstance(inner, ssl.SSLCertVerificationError):
+        text = await _untrusted_text(inner.verify_code, address, tls)
+    elif _is_rejection(inner, tls):
+        text = _rejected_text(tls)
+    elif address.is_encrypted and _has_hung_up(error) and await _responds_in_plain_text(address):
+        text = "the port does not use TLS"
+    return _failure(address, text) if text else failure_of_error(error, address)
+
+
+async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
+    """Return why a server has closed a new connection without a response; None if that is not because of TLS."""
+    with suppress(CallError, *CONNECT_ERRORS):
+        async with asyncio.timeout(PROBE_TIMEOUT_S + REJECTION_WITHIN_S):
+            if address.is_encrypted:
+                return await find_rejection(address, tls, protocol)
+            try:
+                (await open_stream(address, Receiver(), _ANY_SERVER.context(), tls.name_of(address))).abort()
+            except ssl.SSLError as error:
+                if "ALERT" not in str(error):
+                    return None
+            return _failure(address, "the port requires TLS")
+    return None
+
+
+async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
+    """Return why the server rejects this client, None if it does not. Raises like `open_stream`.
+
+    With TLS 1.3, that happens after the handshake. A client that writes then often sees only a broken pipe.
+    """
+    receiver, since_s = Receiver(), time.monotonic()
+    try:
+        transport = await open_stream(address, receiver, tls.context(protocol), tls.name_of(address))
+    except ssl.SSLError as error:
+        if not _is_rejection(error, tls):
+            raise
+        return _failure(address, _rejected_text(tls))
+    try:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(REJECTION_WITHIN_S + 2 * (time.monotonic() - since_s)):
+                await receiver.wait_for()
+    finally:
+        transport.abort()
+    return rejection(receiver.error, address, tls)
+
+
+def rejection(error: BaseException | None, address: Address, tls: Tls) -> Failure | None:
+    """Return why the server has rejected this client, if the error is its alert. It does not connect."""
+    return _failure(address, _rejected_text(tls)) if _is_rejection(error, tls) else None
+
+
+def _failure(address: Address, text: str) -> Failure:
+    return Failure(Cause.TLS, detail_of(f"{address.host_and_port}: {text}"))
+
+
+def _is_rejection(error: BaseException | None, tls: Tls) -> bool:
+    """Return whether it is the server's alert about our certificate."""
+    text = str(error) if isinstance(error, ssl.SSLError) else ""
+    # Before TLS 1.3, there is no alert of its own for a missing certificate.
+    marks = ("CERTIFICATE", "UNKNOWN_CA", "DECRYPT_ERROR", *(() if tls.cert_file else ("HANDSHAKE_FAILURE",)))
+    return "ALERT" in text and any(mark in text for mark in marks)
+
+
+def _has_hung_up(error: BaseException) -> bool:
+    return isinstance(getattr(error, "os_error", error), ConnectionResetError | BrokenPipeError | ssl.SSLEOFError)
+
+
+def _rejected_text(tls: Tls) -> str:
+    if not tls.cert_file:
+        return "the server requires a client certificate"
+    try:
+        tls.load()
+    except TrustError as error:
+        return f"the renewed client certificate cannot be used: {error}".removesuffix(".")
+    certificate, path = client_certificate(tls), tls.cert_file
+    if certificate is None:
+        return f"the server rejected your client certificate {path}"
+    if certificate.expires_s < time.time():
+        return f"your client certificate expired on {_date(certificate.expires_s)}: {path}"
+    if certificate.valid_from_s > time.time():
+        return f"your client certificate is not valid before {_date(certificate.valid_from_s)}: {path}"
+    if not certificate.is_for_clients:
+        return f"your client certificate lacks the usage clientAuth: {path}"
+    return f"the server rejected your client certificate, issued by {certificate.issuer}: {path}"
+
+
+async def _untrusted_text(code: int, address: Address, tls: Tls) -> str:
+    """Return what is wrong with the server's certificate; "" if OpenSSL's message is all that is known."""
+    name, certificate = tls.name_of(address), None
+    with suppress(CallError, *CONNECT_ERRORS):
+        async with asyncio.timeout(PROBE_TIMEOUT_S):
+            # It gets no client certificate, because it is not trusted.
+            transport = await open_stream(address, Receiver(), _ANY_SERVER.context(), name)
+        certificate = certificate_of(transport)
+        transport.abort()
+    if certificate is None:
+        return ""
+    if code in _UNKNOWN_ISSUER:
+        trusted = tls.ca_file or "the system's certificates"
+        return f"certificate not trusted: its issuer, {certificate.issuer}, is not in {trusted}"
+    if code in _WRONG_NAME:
+        hosts = ", ".join(certificate.hosts[:_MAX_HOSTS]) + (", …" if certificate.hosts[_MAX_HOSTS:] else "")
+        return f"certificate not trusted: it is not valid for {name}, but for {hosts or 'no host name'}"
+    # With these codes, it can also be the certificate of a CA.
+    if code == EXPIRED and certificate.expires_s < time.time():
+        return f"the server's certificate has expired: it was valid until {_date(certificate.expires_s)}"
+    if code == EXPIRED:
+        return f"the certificate of the CA has expired: {tls.ca_file or certificate.issuer}"
+    if code == _NOT_YET_VALID and certificate.valid_from_s > time.time():
+        return f"the server's certificate is not valid before {_date(certificate.valid_from_s)}"
+    return ""
+
+
+async def _responds_in_plain_text(address: Address) -> bool:
+    """A tunnel whose other end is down also closes the connection during the handshake, but never responds."""
+    receiver = Receiver()
+    with suppress(CallError, *CONNECT_ERRORS):
+        async with asyncio.timeout(PROBE_TIMEOUT_S):
+            transport = await open_stream(address, receiver)
+            try:
+                transport.write(_HTTP_2_PREFACE)
+                await receiver.wait_for()
+            finally:
+                transport.abort()
+    return receiver.received[:1] not in {b"", _TLS_ALERT}
+
+
+def _date(time_s: int) -> str:
+    return date_time_text(time_s * NS, TimeStyle.UTC, with_zone=True)

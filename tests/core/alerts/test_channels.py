@@ -1,0 +1,235 @@
+"""Notifications over a real HTTP server and real processes."""
+
+import asyncio
+import html
+import logging
+import shlex
+import sys
+import tempfile
+from collections import deque
+from collections.abc import AsyncIterator
+from typing import Any
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts import channels
+from helios_desktop.core.alerts.channels import (
+    AlertChannel,
+    ChannelResult,
+    Notification,
+    deliver,
+    notification_record,
+    send_test,
+)
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_desktop.core.sources.check_results import Outcome
+
+KEY = "SECRET-KEY"
+SINCE_NS = parse_timestamp("2026-12-23T21:20:00Z") or 0
+LOST = Notification("prod-eu", "PROD", "7", Severity.CRITICAL, "No leader.", SINCE_NS)
+RESOLVED = replace(LOST, until_ns=SINCE_NS + 185 * NS)
+
+
+@pytest.fixture(autouse=True)
+def environment(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Remove proxy settings of the machine that runs the tests."""
+    for name in ("http_proxy", "https_proxy", "all_proxy", "no_proxy"):
+        monkeypatch.delenv(name, raising=False)
+        monkeypatch.delenv(name.upper(), raising=False)
+
+
+class Chat:
+    """A server with a webhook. It sends the `responses` one after another, and then 200.
+
+    rejected: it responds with 400 to notifications whose summary contains this
+    """
+
+    def __init__(self) -> None:
+        self.rejected: str | None = None
+        self.responses: deque[web.Response] = deque()
+        self.bodies: asyncio.Queue[dict[str, Any]] = asyncio.Queue()
+        self.paths: list[str] = []
+        app = web.Application()
+        app.router.add_route("*", "/{path:.*}", self._respond)
+        self.server = TestServer(app)
+
+    @property
+    def url(self) -> str:
+        """The URL of the webhook."""
+        return str(self.server.make_url(f"/hooks/{KEY}?token={KEY}"))
+
+    async def _respond(self, request: web.Request) -> web.Response:
+        self.paths.append(request.path_qs)
+        assert request.content_type == "application/json"
+        body = await request.json()
+        self.bodies.put_nowait(body)
+        if self.rejected is not None and self.rejected in body["summary"]:
+            return web.Response(status=400, text=f"unknown hook {KEY}")
+        return self.responses.popleft() if self.responses else web.Response(text="ok")
+
+
+@pytest.fixture
+async def chat() -> AsyncIterator[Chat]:
+    chat = Chat()
+    async with chat.server:
+        yield chat
+
+
+def python(code: str, *arguments: object) -> str:
+    """Return the command that runs this code."""
+    return shlex.join([sys.executable, "-c", code, *map(str, arguments)])
+
+
+async def result_of_test(settings: AlertSettings) -> ChannelResult:
+    (result,) = await send_test(settings)
+    return result
+
+
+def test_json_has_a_text_for_chats_and_structured_fields() -> None:
+    assert notification_record(LOST) == {
+        "text": "Critical: prod-eu (PROD): No leader. Since 2026-12-23 21:20:00 UTC.",
+        "id": "7",
+        "status": "active",
+        "severity": "critical",
+        "repeat": 0,
+        "cluster": "prod-eu",
+        "environment": "PROD",
+        "summary": "No leader.",
+        "since": "2026-12-23T21:20:00.000000000Z",
+        "until": None,
+    }
+    resolved = notification_record(replace(RESOLVED, environment=""))
+    assert resolved["text"] == "Resolved: prod-eu: No leader. It lasted 3 min 5 s."
+    assert (resolved["status"], resolved["until"]) == ("resolved", "2026-12-23T21:23:05.000000000Z")
+
+
+@pytest.mark.parametrize(
+    "name",
+    ["<!channel>", "@all", "<http://evil|n1>", "[n1](//evil)", "https://evil", "www.evil.com", "#ops", "~ops", "tel:x"],
+)
+async def test_names_from_the_cluster_cannot_mention_or_link_in_a_chat(chat: Chat, name: str) -> None:
+    text = f"{name} failed for 2.5 s."
+    await deliver(AlertChannel.WEBHOOK, AlertSettings(webhook=chat.url), replace(LOST, text=text))
+    body = chat.bodies.get_nowait()
+    assert name not in body["text"]
+    assert body["text"].endswith("failed for 2.5 s. Since 2026-12-23 21:20:00 UTC.")
+    assert text in html.unescape(body["text"]).replace("\u200b", "")
+    assert body["summary"] == text
+    assert chat.paths == [f"/hooks/{KEY}?token={KEY}"]
+
+
+async def test_redirect_is_not_followed(chat: Chat) -> None:
+    chat.responses.append(web.Response(status=307, headers={"Location": "/other"}))
+    result = await result_of_test(AlertSettings(webhook=chat.url))
+    assert (result.outcome, result.text) == (
+        Outcome.FAILED,
+        "127.0.0.1 redirects to another address (307 Temporary Redirect).",
+    )
+    assert len(chat.paths) == 1
+
+
+async def test_webhook_goes_through_the_proxy_from_the_environment(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("HTTP_PROXY", str(chat.server.make_url("/")))
+    result = await result_of_test(AlertSettings(webhook=f"http://chat.invalid/hooks/{KEY}"))
+    assert (result.outcome, result.text) == (Outcome.OK, "Delivered to chat.invalid.")
+    assert len(chat.paths) == 1
+
+
+@pytest.mark.parametrize(
+    "url",
+    [
+        "http://127.0.0.1:1/hooks/{key}",
+        "http://ada:{key}@127.0.0.1:1/",
+        "https://{host}/hooks/{key}",
+        "http://[::1/hooks/{key}",
+        "http://127.0.0.1:99999/{key}",
+        "http://a..b/{key}",
+    ],
+)
+async def test_error_messages_do_not_contain_the_url(chat: Chat, url: str) -> None:
+    webhook = url.format(host=f"127.0.0.1:{chat.server.port}", key=KEY)
+    result = await result_of_test(AlertSettings(webhook=webhook))
+    assert result.outcome is Outcome.FAILED
+    assert result.advice
+    assert KEY not in repr(result)
+
+
+async def test_test_sends_to_each_target_that_is_set(chat: Chat) -> None:
+    assert await send_test(AlertSettings()) == ()
+    settings = AlertSettings(webhook=chat.url, command=python("raise SystemExit(3)"))
+    webhook, command = await send_test(settings)
+    assert (webhook.step, webhook.outcome, webhook.text) == (
+        AlertChannel.WEBHOOK,
+        Outcome.OK,
+        "Delivered to 127.0.0.1.",
+    )
+    assert (command.step, command.outcome) == (AlertChannel.COMMAND, Outcome.FAILED)
+    assert command.text == f"{sys.executable} failed with exit code 3."
+    assert "test notification" in str(chat.bodies.get_nowait()["text"])
+
+
+async def test_command_gets_environment_variables_and_its_output_is_logged_shortened(
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    caplog.set_level(logging.INFO, "helios_desktop")
+    code = "import os; print(os.environ['HELIOS_TEXT'], os.environ['HELIOS_UNTIL'], 'x' * 1_000_000)"
+    result = await result_of_test(AlertSettings(command=python(code)))
+    assert result.outcome is Outcome.OK
+    (line,) = caplog.messages
+    assert "printed: Info: Helios Desktop (TEST): This is a test notification. Since " in line
+    assert line.endswith("x…")
+    assert len(line) < 500
+
+
+async def test_command_that_hangs_is_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(channels, "COMMAND_TIMEOUT_S", 0.0)
+    result = await result_of_test(AlertSettings(command=python("import threading; threading.Event().wait()")))
+    assert (result.outcome, "was stopped" in result.text) == (Outcome.FAILED, True)
+
+
+@pytest.mark.parametrize(
+    ("command", "reason"),
+    [("no-such-program", "No such file"), ("page 'raft", "quote"), ("page \0", "invalid characters"), ("/", "denied")],
+)
+async def test_command_that_cannot_run_fails_with_the_reason(command: str, reason: str) -> None:
+    result = await result_of_test(AlertSettings(command=command))
+    assert (result.outcome, reason in result.text) == (Outcome.FAILED, True)
+
+
+def test_command_that_exits_before_it_gets_its_input_succeeds_with_uvloop(monkeypatch: pytest.MonkeyPatch) -> None:
+    with asyncio.Runner(loop_factory=pytest.importorskip("uvloop").new_event_loop) as runner:
+        start = runner.get_loop().subprocess_exec
+
+        async def start_slowly(*arguments: Any, **options: Any) -> Any:
+            transport, process = await start(*arguments, **options)
+            await process.has_exited.wait()
+            return transport, process
+
+        monkeypatch.setattr(runner.get_loop(), "subprocess_exec", start_slowly)
+        assert runner.run(result_of_test(AlertSettings(command="true"))).text == "true exited with code 0."
+
+
+@pytest.mark.parametrize("command", [f"TOKEN={KEY} page", f"https://chat.example/{KEY}"])
+async def test_secret_in_place_of_the_program_is_not_repeated(command: str) -> None:
+    result = await result_of_test(AlertSettings(command=command))
+    assert result.text == "The command does not begin with a program."
+
+
+async def test_command_needs_no_disk_space(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tempfile, "tempdir", "no-such-folder")
+    result = await result_of_test(AlertSettings(command=python("import json, sys; json.load(sys.stdin)")))
+    assert result.outcome is Outcome.OK
+
+
+async def test_unexpected_error_is_reported_without_its_message(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
+    def record(_notification: Notification) -> None:
+        raise RuntimeError(KEY)
+
+    monkeypatch.setattr(channels, "notification_record", record)
+    result = await result_of_test(AlertSettings(webhook=chat.url))
+    assert result.text == "Delivery failed because of an internal error (RuntimeError)."

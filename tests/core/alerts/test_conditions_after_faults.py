@@ -1,0 +1,181 @@
+"""A minute after the last fault the state is correct and no alert is active, whatever happened before."""
+
+import random
+from typing import Any
+
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.report import Role
+from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, latency, peer, real_data, types
+from tests.examples import examples
+
+HEALTHY = {"reachable": True, "consecutive_errors": 0, "sample_count": 10, "avg_latency_ms": 1.0}
+FAILING = {"reachable": False, "consecutive_errors": 50, "sample_count": 10, "avg_latency_ms": 1.0}
+
+
+class FaultyCluster:
+    """Simulates three nodes and the messages of their connected gateways, second by second, in one of the two forms.
+
+    A Go gateway stops with its node. Our own gateway continues, and reports that the node is stopped.
+    """
+
+    def __init__(self, seed: int, *, is_go_gateway: bool, received: tuple[str, ...] = THREE) -> None:
+        self.scene = Scene()
+        self.alerts = Alerts()
+        self.term, self.commit, self.second = 1, 100, 0
+        self.leader: str | None = "node1"
+        self._rng = random.Random(seed)
+        self._is_real = is_go_gateway
+        self._received = received
+        self._started = dict.fromkeys(THREE, 0)
+        self._open: set[str] = set()
+        self.repair()
+
+    def go(self, seconds: int) -> None:
+        """Let time pass. An election takes no time, and a status arrives every five seconds."""
+        for _ in range(seconds):
+            self.second += 1
+            self.scene.wait(1)
+            self._elect()
+            self.commit += self._rng.randrange(30) if self.leader else 0
+            if self.second % 5 == 0:
+                for node in self._rng.sample(sorted(self._open), len(self._open)):
+                    self._send(node)
+            self.alerts, _news = check_alerts(self.alerts, find_conditions(self.scene.state), self.scene.now_ns)
+
+    def repair(self) -> None:
+        """Start all nodes, and connect to all gateways."""
+        for node in THREE:
+            self._started.setdefault(node, self.second)
+        self._elect()
+        for node in self._received:
+            self._connect(node)
+
+    def break_something(self) -> None:
+        """Cause one fault of a node or a connection."""
+        node = self._rng.choice(THREE)
+        match self._rng.choice(["stop", "restart", "cut off", "depose", "restore", "sleep"]):
+            case "stop":
+                self._stop(node)
+            case "restart":
+                self._stop(node)
+                self._elect()
+                self._started[node] = self.second
+                if node in self._received:
+                    self._connect(node)
+            case "cut off":
+                self._lose(node)
+            case "depose" if len(self._started) == len(THREE):
+                self.leader, self.term = node, self.term + 1
+            case "restore":
+                for each in THREE:
+                    self._stop(each)
+                    self._lose(each)
+                self.term, self.commit = 1, 1
+                self.repair()
+            case "sleep":
+                self.scene.now_ns += self._rng.choice([12, 3_600]) * NS
+
+    def _elect(self) -> None:
+        running = sorted(self._started)
+        if self.leader not in running:
+            self.leader = None
+        if self.leader is None and len(running) > 1:
+            self.leader, self.term = self._rng.choice(running), self.term + 1
+
+    def _name(self, node: str) -> str:
+        return f"{node}:8443" if self._is_real else node
+
+    def _connect(self, node: str) -> None:
+        if node not in self._open and (node in self._started or not self._is_real):
+            self._open.add(node)
+            self.scene.live(self._name(node))
+            self._send(node)
+
+    def _lose(self, node: str) -> None:
+        if node in self._open:
+            self._open.discard(node)
+            self.scene.phase(self._name(node), Phase.BACKOFF, Cause.SERVER_CLOSED)
+
+    def _stop(self, node: str) -> None:
+        if self._started.pop(node, None) is None or node not in self._open:
+            return
+        if self._is_real:
+            self._lose(node)
+            self.scene.phase(self._name(node), Phase.BACKOFF, Cause.REFUSED, attempt=2)
+        else:
+            self.scene.frame(node, "error", STOPPED)
+
+    def _send(self, node: str) -> None:
+        role = "Leader" if node == self.leader else "Follower" if self.leader else "Candidate"
+        if node not in self._started:
+            self.scene.frame(node, "error", STOPPED)
+        elif self._is_real:
+            reported: dict[str, Any] = real_data(node, role, self.term, self.commit, THREE)
+            reported["uptime"] = f"{self.second - self._started[node]}s"
+            for other in reported["peers"] if role != "Follower" else ():
+                other["latency"] = (HEALTHY if other["id"] in self._started else FAILING) | self._last_contact(
+                    other["id"]
+                )
+            self.scene.frame(self._name(node), "status_update", reported)
+        else:
+            self.scene.status(node, role, self.term, self.commit, self.leader or "")
+            if role == "Leader":
+                others = [
+                    peer(other, reachable=other in self._started) | self._last_contact(other)
+                    for other in THREE
+                    if other != node
+                ]
+                self.scene.frame(node, "latency", latency(*others))
+
+    def _last_contact(self, node: str) -> dict[str, int]:
+        """Return when the node last responded, in the Unix time of its leader."""
+        return {"last_contact_unix": self.scene.now_ns // NS if node in self._started else 0}
+
+
+def calmed(cluster: FaultyCluster, waits: list[int]) -> ClusterState:
+    """Cause a fault after each of these times, then repair everything and wait for a minute."""
+    for seconds in waits:
+        cluster.go(seconds)
+        cluster.break_something()
+    cluster.go(5)
+    cluster.repair()
+    cluster.go(60 - cluster.second % 5)
+    return cluster.scene.state
+
+
+lives = st.lists(st.integers(1, 20), max_size=5)
+
+
+@examples(40)
+@given(st.integers(0, 2**32), st.booleans(), lives)
+def test_state_is_correct_a_minute_after_the_last_fault(seed: int, is_go_gateway: bool, waits: list[int]) -> None:
+    cluster = FaultyCluster(seed, is_go_gateway=is_go_gateway)
+    state = calmed(cluster, waits)
+    # That a cluster was restored from an older copy stays the most important fact for a while.
+    is_lost = bool(state.data_losses)
+    expected = Health.CRITICAL if is_lost else Health.HEALTHY
+    assert state.health.level is expected, types(cluster.scene.events)[-20:]
+    assert (state.health.leader, state.health.term) == (cluster.leader, cluster.term)
+    assert {name: member.role for name, member in state.health.members.items()} == {
+        name: Role.LEADER if name == cluster.leader else Role.FOLLOWER for name in THREE
+    }
+    assert is_lost or not cluster.alerts.active
+    assert [gap for gap in state.gaps if gap.until_ns is None] == []
+
+
+@examples(40)
+@given(st.integers(0, 2**32), st.booleans(), st.sampled_from([("node1",), ("node1", "node2")]), lives)
+def test_nodes_without_a_gateway_have_no_false_changes(
+    seed: int, is_go_gateway: bool, received: tuple[str, ...], waits: list[int]
+) -> None:
+    cluster = FaultyCluster(seed, is_go_gateway=is_go_gateway, received=received)
+    state = calmed(cluster, waits)
+    assert state.data_losses or state.health.level is not Health.CRITICAL, state.health.text
+    assert state.health.leader in {None, cluster.leader}
+    assert not any(member.is_lost for member in state.health.members.values())

@@ -1,0 +1,158 @@
+"""Conditions that are worth an alert, and those that are unknown."""
+
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alert import Condition
+from helios_desktop.core.alerts.conditions import find_conditions
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from tests.core.cluster.reporting import watched
+from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live
+
+
+def found(scene: Scene) -> dict[str, Condition]:
+    return {one.kind: one for one in find_conditions(scene.state).conditions}
+
+
+def test_healthy_cluster_has_no_conditions_and_an_empty_state_knows_none() -> None:
+    well = find_conditions(three_live().state)
+    assert (well.conditions, well.unknown) == ((), frozenset())
+    blank = find_conditions(ClusterState())
+    assert blank.conditions == ()
+    assert blank.unknown == {"incident", "observer_lost"}
+
+
+def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
+    scene = three_live()
+    scene.wait(4)
+    scene.beat_with_contacts()
+    stopped_ns = scene.now_ns
+    scene.frame("node3", "error", STOPPED)
+    scene.wait(5)
+    scene.beat_with_contacts(but=("node3",))
+    scene.wait(1)
+    condition = found(scene)["incident"]
+    assert (condition.subject, condition.severity) == ("node3", Severity.WARNING)
+    assert condition.text == "node3 is stopped. The cluster has a leader, and seems idle."
+    assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
+
+
+def test_incident_of_a_node_without_valid_reports_stays_a_condition() -> None:
+    scene = three_live()
+    scene.frame("node3", "error", STOPPED)
+    scene.wait(5)
+    scene.beat_with_contacts(but=("node3",))
+    scene.wait(1)
+    for node in THREE:
+        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.wait(20)
+    assert found(scene)["incident"].text == "node3 is stopped. It is unknown whether writes work."
+
+
+def test_all_nodes_stopped_is_an_outage_and_no_lost_gateway() -> None:
+    scene = three_live()
+    for node in THREE:
+        scene.frame(node, "error", STOPPED)
+    scene.wait(20)
+    conditions = find_conditions(scene.state).conditions
+    assert {one.kind for one in conditions} == {"incident"}
+    assert conditions[-1].text.endswith(" Writes are stopped.")
+    assert conditions[-1].severity is Severity.CRITICAL
+
+
+def test_lost_gateway_is_a_condition_of_its_own() -> None:
+    scene = three_live()
+    scene.phase("node3", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    conditions = find_conditions(scene.state)
+    assert [one.key for one in conditions.conditions] == [("observer_lost", "node3")]
+    assert not conditions.unknown
+
+
+def test_all_gateways_lost_is_one_condition() -> None:
+    scene = three_live()
+    scene.frame("node1", "error", STOPPED)
+    for node in THREE:
+        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    conditions = find_conditions(scene.state)
+    assert [one.key for one in conditions.conditions] == [("observer_lost", "")]
+    assert conditions.unknown == {"observer_lost"}
+
+
+def test_missing_status_is_a_condition_unless_the_topic_is_off() -> None:
+    scene = three_live()
+    scene.wait(5)
+    scene.beat(but=("node3",))
+    scene.wait(8)
+    assert [one.key for one in find_conditions(scene.state).conditions] == [("observer_lost", "node3")]
+    quiet = three_live()
+    for node in THREE:
+        quiet.text(node, subscribe_frame(frozenset(Topic) - {Topic.STATUS}), Kind.SENT)
+    quiet.wait(20)
+    assert found(quiet) == {}
+
+
+def test_disconnected_gateway_is_not_a_lost_gateway() -> None:
+    scene = three_live()
+    for node in THREE:
+        scene.phase(node, Phase.CLOSED, Cause.ASKED)
+    scene.wait(20)
+    assert found(scene) == {}
+
+
+def test_split_brain_is_a_critical_incident() -> None:
+    scene = three_live()
+    scene.status("node2", "Leader", 1)
+    scene.wait(1)
+    condition = found(scene)["incident"]
+    assert condition.text.startswith("Split brain: node1 and node2 ")
+    assert condition.severity is Severity.CRITICAL
+
+
+def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
+    scene = Scene()
+    scene.live(*(f"{node}:8443" for node in THREE))
+    for node in THREE:
+        scene.real_status(f"{node}:8443", "Leader" if node == "node1" else "Follower", node=node)
+    scene.phase("node3:8443", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.phase("node3:8443", Phase.BACKOFF, Cause.REFUSED)
+    assert set(found(scene)) == {"observer_lost"}
+    last_s = scene.now_ns // NS
+    for _ in range(3):
+        scene.wait(5)
+        peers = [
+            {"id": node, "latency": {"reachable": True, "last_contact_unix": at_s}}
+            for node, at_s in (("node2", scene.now_ns // NS), ("node3", last_s))
+        ]
+        scene.real_status("node1:8443", "Leader", node="node1", peers=peers)
+        scene.real_status("node2:8443", node="node2")
+    scene.wait(1)
+    assert set(found(scene)) == {"incident"}
+
+
+def with_incident(severity: Severity, back_ns: int | None = None) -> ClusterState:
+    phrases = ("node3 is gone", "node3 was gone")
+    incident = Incident(
+        subject="node3",
+        cause="stopped",
+        nodes=("node3",),
+        since_ns=0,
+        phrases=phrases,
+        severity=severity,
+        back_ns=back_ns,
+    )
+    return replace(watched(*THREE).state, open_incidents=(incident,))
+
+
+def test_incident_that_seems_to_be_over_is_an_ending_condition() -> None:
+    (condition,) = find_conditions(with_incident(Severity.CRITICAL, back_ns=NS)).conditions
+    assert (condition.text, condition.severity, condition.is_ending) == ("node3 was gone.", Severity.CRITICAL, True)
+
+
+def test_planned_work_ends_the_condition_with_its_sentence() -> None:
+    conditions = find_conditions(with_incident(Severity.NOTICE))
+    assert conditions.conditions == ()
+    assert conditions.ended["incident", "node3"].text == "node3 is gone."

@@ -1,0 +1,80 @@
+"""Logs of several gateways can be merged in any order, and stay small."""
+
+from hypothesis import given
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.channels import AlertChannel
+from helios_desktop.core.alerts.notification_log import (
+    KEPT_ENTRIES,
+    MAX_ENTRIES,
+    REPEAT_NS,
+    NotificationLog,
+    continued,
+    ended,
+    merged,
+    opened,
+    pruned,
+    with_delivery,
+)
+from helios_desktop.core.model.event_types import Severity
+
+WEBHOOK = AlertChannel.WEBHOOK
+BLIND = Alert(1, "observer_lost", "", "No data.", Severity.WARNING, 0, 0)
+
+
+@st.composite
+def logs(draw: st.DrawFn) -> NotificationLog:
+    """Return the log of a gateway after some steps of the same alert."""
+    entry = opened({}, BLIND, "prod", "")
+    for step in draw(st.lists(st.sampled_from(["continue", "deliver", "end"]), max_size=6)):
+        channel, at_ns = draw(st.sampled_from(AlertChannel)), draw(st.integers(0, 2)) * REPEAT_NS
+        if step == "deliver" and (due := entry.due(channel)) is not None:
+            entry = with_delivery(entry, channel, due)
+        elif step == "continue" and entry.resolved is None:
+            entry = continued(entry, replace(BLIND, severity=draw(st.sampled_from(Severity))), [channel], at_ns)
+        elif step == "end" and entry.resolved is None:
+            entry = ended(entry, "Over.", at_ns, is_end_seen=draw(st.booleans()))
+    return {entry.active.id: entry}
+
+
+@given(logs(), logs(), logs())
+def test_order_of_merges_does_not_matter(one: NotificationLog, two: NotificationLog, three: NotificationLog) -> None:
+    assert merged(one, one) == one
+    assert merged(one, two) == merged(two, one)
+    assert merged(merged(one, two), three) == merged(one, merged(two, three))
+
+
+def test_alert_is_sent_again_when_it_names_a_member_for_the_first_time() -> None:
+    vague = replace(BLIND, kind="incident", text="No leader.")
+    entry, texts = opened({}, vague, "prod", ""), []
+    for nodes in ((), (), ("n1",), ("n1", "n3"), ("n3",), ("n1", "n3")):
+        entry = continued(entry, replace(vague, text=" ".join(nodes), nodes=nodes), [WEBHOOK], 0)
+        if (due := entry.due(WEBHOOK)) is not None:
+            entry = with_delivery(entry, WEBHOOK, due)
+            texts.append((due.repeat, due.text))
+    assert texts == [(0, "No leader."), (1, "n1"), (2, "n1 n3")]
+
+
+def resolved_alerts(count: int, *, is_delivered: bool) -> NotificationLog:
+    log: NotificationLog = {}
+    for number in range(count):
+        alert = replace(BLIND, subject=str(number))
+        entry = ended(continued(opened(log, alert, "prod", ""), alert, [WEBHOOK], 0), "Over.", number)
+        while is_delivered and (due := entry.due(WEBHOOK)) is not None:
+            entry = with_delivery(entry, WEBHOOK, due)
+        log[entry.active.id] = entry
+    return log
+
+
+def test_only_the_latest_finished_entries_are_kept() -> None:
+    log, dropped = pruned(resolved_alerts(KEPT_ENTRIES + 5, is_delivered=True), [WEBHOOK])
+    assert ({int(entry.subject) for entry in log.values()}, dropped) == (set(range(5, KEPT_ENTRIES + 5)), 0)
+
+
+def test_due_entries_are_dropped_only_if_the_log_is_full() -> None:
+    active = opened({}, BLIND, "prod", "")
+    log, dropped = pruned({active.active.id: active} | resolved_alerts(MAX_ENTRIES, is_delivered=False), [WEBHOOK])
+    assert (len(log), dropped) == (MAX_ENTRIES, 1)
+    assert active.active.id in log

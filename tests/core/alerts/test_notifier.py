@@ -1,0 +1,335 @@
+"""Each alert and its end arrive at least once: over a real HTTP server, and across restarts and take-overs."""
+
+import errno
+import json
+import socket
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from datetime import datetime
+from pathlib import Path
+from typing import Any
+
+import pytest
+from aiohttp import web
+
+from helios_desktop.core.alerts import notification_log
+from helios_desktop.core.alerts.channels import AlertChannel
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.journal.writer_thread import RecordingStatus
+from helios_desktop.core.model.observation import ClockChange, tick
+from helios_desktop.core.monitor.clock import shifted
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.tasks import in_background
+from tests.core.alerts.test_alerting import DAY, NIGHT, ClusterWithMonitor
+from tests.core.alerts.test_channels import KEY, Chat, chat, environment, python
+from tests.core.cluster.scene import NS
+from tests.gateway.served import until
+
+__all__ = ["chat", "environment"]
+
+
+@asynccontextmanager
+async def running(settings: AlertSettings, path: Path | None = None) -> AsyncIterator[ClusterWithMonitor]:
+    cluster = ClusterWithMonitor(settings, path)
+    async with in_background(cluster.notifier.run(), "notifier"):
+        yield cluster
+
+
+async def delivered(cluster: ClusterWithMonitor, chat: Chat) -> list[dict[str, Any]]:
+    """Wait until nothing is due, and return what has arrived since the last call."""
+    await until(lambda: not cluster.notifier.due_count(AlertChannel.WEBHOOK))
+    return [chat.bodies.get_nowait() for _ in range(chat.bodies.qsize())]
+
+
+def statuses(bodies: list[dict[str, Any]]) -> list[str]:
+    return [body["status"] for body in bodies]
+
+
+async def test_each_incident_has_its_own_id_which_its_end_repeats(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        for _incident in range(2):
+            cluster.run(20, but=("node3",))
+            cluster.run(90)
+        bodies = await delivered(cluster, chat)
+    assert statuses(bodies) == ["active", "resolved"] * 2
+    first, first_end, second, second_end = bodies
+    assert first["summary"].startswith("node3 is stopped.")
+    assert (first["id"], first["since"]) == (first_end["id"], first_end["since"])
+    assert first["id"] != second["id"] == second_end["id"]
+
+
+async def test_failing_webhook_is_retried_for_as_long_as_it_takes(chat: Chat, caplog: pytest.LogCaptureFixture) -> None:
+    chat.rejected = ""
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(20)
+        await until(lambda: sum(cluster.slept_s) > 900)
+        (problem,) = cluster.notifier.problems
+        assert problem.startswith("Webhook: 127.0.0.1 rejected the notification (400 Bad Request).")
+        chat.rejected = None
+        assert statuses(await delivered(cluster, chat))[-2:] == ["active", "resolved"]
+        assert cluster.notifier.problems == ()
+    assert caplog.messages[1:] == ["webhook: notifications are delivered again"]
+    assert KEY not in caplog.text
+
+
+async def test_retry_after_is_respected(chat: Chat) -> None:
+    chat.responses += [web.Response(status=503), web.Response(status=429, headers={"Retry-After": "40"})]
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        assert statuses(await delivered(cluster, chat)) == ["active"] * 3
+    first_s, second_s = cluster.slept_s
+    assert first_s < 40 <= second_s
+
+
+async def test_notification_that_is_always_rejected_keeps_back_no_other(chat: Chat) -> None:
+    chat.rejected = "node3 is"
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(90)
+        cluster.run(20, but=("node2",))
+        while not (await chat.bodies.get())["summary"].startswith("node2"):
+            pass
+
+
+async def test_broken_webhook_does_not_delay_the_command(tmp_path: Path) -> None:
+    got = tmp_path / "got"
+    command = python("import sys; open(sys.argv[1], 'a').write(sys.stdin.read() + '\\n')", got)
+    async with running(AlertSettings(webhook="http://127.0.0.1:1/", command=command)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(20)
+        await until(lambda: not cluster.notifier.due_count(AlertChannel.COMMAND))
+    assert statuses([json.loads(line) for line in got.read_text().splitlines()]) == ["active", "resolved"]
+
+
+@pytest.mark.parametrize("is_disk_full", [False, True])
+async def test_end_is_sent_after_a_restart(
+    chat: Chat, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, *, is_disk_full: bool
+) -> None:
+    def no_space(_file: AtomicFile) -> None:
+        raise OSError(errno.ENOSPC, "No space left on device")
+
+    settings, path = AlertSettings(webhook=chat.url), tmp_path / "alerts" / "prod.json"
+    async with running(settings, path) as cluster:
+        cluster.run(1)
+        await until(path.exists)
+        if is_disk_full:
+            monkeypatch.setattr(AtomicFile, "sync", no_space)
+        cluster.run(20, but=("node3",))
+        (active,) = await delivered(cluster, chat)
+    async with running(settings, path) as cluster:
+        cluster.run(10)
+        assert await delivered(cluster, chat) == []
+        cluster.run(10)
+        (resolved,) = await delivered(cluster, chat)
+    assert (resolved["status"], resolved["id"]) == ("resolved", active["id"])
+    assert "Its end was not observed" in resolved["text"]
+    assert KEY not in path.read_text()
+
+
+async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_path: Path) -> None:
+    settings, path = AlertSettings(webhook=chat.url), tmp_path / "prod.json"
+    async with running(settings, path) as cluster:
+        cluster.run(20, but=("node3",))
+        (active,) = await delivered(cluster, chat)
+    async with running(settings, path) as cluster:
+        cluster.run(60, but=("node3",))
+        assert await delivered(cluster, chat) == []
+        cluster.run(20)
+        (resolved,) = await delivered(cluster, chat)
+    assert resolved["id"] == active["id"]
+    assert resolved["summary"].startswith("node3 was stopped")
+
+
+async def test_alert_of_an_earlier_run_does_not_end_while_nothing_is_known(chat: Chat, tmp_path: Path) -> None:
+    settings, path = AlertSettings(webhook=chat.url), tmp_path / "prod.json"
+    async with running(settings, path) as cluster:
+        cluster.run(20, but=("node3",))
+        await delivered(cluster, chat)
+    async with running(settings, path) as cluster:
+        cluster.alerting.stop()
+        cluster.wait(30)
+        cluster.alerting.follow(cluster.monitor)
+        cluster.wait(120)
+        assert "resolved" not in statuses(await delivered(cluster, chat))
+
+
+async def test_what_was_due_is_sent_after_a_restart(chat: Chat, tmp_path: Path) -> None:
+    path = tmp_path / "prod.json"
+    async with running(AlertSettings(webhook="http://127.0.0.1:1/"), path) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(20)
+        await until(lambda: bool(cluster.notifier.problems))
+    async with running(AlertSettings(webhook=chat.url), path) as cluster:
+        assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
+
+
+async def test_damaged_log_is_replaced(chat: Chat, tmp_path: Path, caplog: pytest.LogCaptureFixture) -> None:
+    path = tmp_path / "prod.json"
+    path.write_text('{"a": {"kind": 7')
+    async with running(AlertSettings(webhook=chat.url), path) as cluster:
+        cluster.run(20, but=("node3",))
+        (active,) = await delivered(cluster, chat)
+    assert "is ignored" in caplog.text
+    assert list(json.loads(path.read_text())) == [active["id"]]
+
+
+@pytest.mark.parametrize("was_delivered", [False, True])
+async def test_gateway_that_takes_over_sends_only_what_is_missing(chat: Chat, *, was_delivered: bool) -> None:
+    async with running(AlertSettings(webhook=chat.url if was_delivered else "http://127.0.0.1:1/")) as first:
+        first.run(20, but=("node3",))
+        if was_delivered:
+            await delivered(first, chat)
+    async with running(AlertSettings(webhook=chat.url)) as second:
+        second.is_sending = False
+        second.notifier.merge(first.notifier.shared_log)
+        second.run(10, but=("node3",))
+        second.run(15)
+        assert await delivered(second, chat) == []
+        second.is_sending = True
+        second.run(1)
+        bodies = await delivered(second, chat)
+    assert statuses(bodies) == ["active", "resolved"][was_delivered:]
+    assert {body["id"] for body in bodies} == set(first.notifier.shared_log)
+
+
+@pytest.mark.parametrize("webhook", ["", "http://127.0.0.1:1/"], ids=["not set", "unreachable"])
+async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat: Chat, webhook: str) -> None:
+    async with running(AlertSettings(webhook=webhook)) as first, running(AlertSettings(webhook=chat.url)) as second:
+        second.is_sending = False
+        bodies = []
+        for stopped, expected in ((("node3",), []), ((), ["active", "resolved"]), ((), ["active", "resolved"])):
+            for one, other in ((second, first), (first, second)) * 4:
+                one.run(5, but=stopped)
+                other.notifier.merge(one.notifier.shared_log)
+            bodies += await delivered(second, chat)
+            assert statuses(bodies) == expected
+    assert len({body["id"] for body in bodies}) == 1
+
+
+async def test_gateway_that_replays_an_alert_that_has_ended_does_not_send_it_again(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as first, running(AlertSettings(webhook=chat.url)) as second:
+        first.run(60, but=("node3",))
+        first.run(20)
+        await delivered(first, chat)
+        second.is_sending = False
+        second.notifier.merge(first.notifier.shared_log)
+        second.run(60, but=("node3",))
+        assert await delivered(second, chat) == []
+
+
+async def test_each_of_several_gateways_reports_that_its_recording_failed(
+    chat: Chat, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(Monitor, "recording", RecordingStatus(problem="disk full"))
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.is_sending = False
+        cluster.run(20, but=("node3",))
+        (body,) = await delivered(cluster, chat)
+        assert body["summary"] == f"Not recording on {socket.gethostname()}: disk full."
+        assert [entry.kind for entry in cluster.notifier.shared_log.values()] == ["incident"]
+
+
+async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
+    chat: Chat, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(notification_log, "REPEAT_NS", 100 * NS)
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        bodies = []
+        for _part in range(5):
+            cluster.run(50, but=("node3",))
+            bodies += await delivered(cluster, chat)
+        assert len(bodies) == 1
+        cluster.run(20)
+        for _part in range(5):
+            cluster.wait(50)
+            bodies += await delivered(cluster, chat)
+    bodies = [body for body in bodies if "observer_lost" in body["id"]]
+    assert [body["repeat"] for body in bodies] == [0, 1, 2]
+    assert len({body["id"] for body in bodies}) == 1
+    assert bodies[-1]["text"].startswith("Warning (update): Test: No data from any")
+
+
+async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url, quiet_hours="22:00-07:00")) as cluster:
+        cluster.run(20, but=("node1",))
+        await delivered(cluster, chat)
+        cluster.clock = NIGHT
+        for stopped in ((), ("node2",), (), ("node3",)):
+            cluster.run(90, but=stopped)
+        assert await delivered(cluster, chat) == []
+        cluster.clock = DAY
+        cluster.run(1, but=("node3",))
+        bodies = await delivered(cluster, chat)
+    assert [(body["summary"][:5], body["status"]) for body in bodies] == [("node1", "resolved"), ("node3", "active")]
+
+
+async def test_earlier_alert_does_not_hide_one_that_is_ending_at_a_take_over(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.wait(60)
+        cluster.run(30)
+        await delivered(cluster, chat)
+        cluster.is_sending = False
+        cluster.wait(60)
+        cluster.run(10)
+        assert cluster.alerting._alerts.cleared, "the second time, the end is held back for longer"
+        cluster.is_sending = True
+        cluster.run(30)
+        assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
+
+
+async def test_earlier_end_does_not_resolve_the_alert_of_a_gateway_whose_clock_is_behind(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as behind, running(AlertSettings(webhook=chat.url)) as ahead:
+        behind.run(20, but=("node3",))
+        await delivered(behind, chat)
+        ahead.settings = AlertSettings()
+        ahead.run(20, but=("node3",))
+        ahead.run(90)
+        ahead.run(2, but=("node3",))
+        ahead.notifier.merge(behind.notifier.shared_log)
+        ahead.settings = behind.settings
+        ahead.run(20, but=("node3",))
+        assert await delivered(ahead, chat) == []
+
+
+@pytest.mark.parametrize("hours", [5, -5])
+async def test_setting_the_clock_changes_neither_reminders_nor_the_duration(chat: Chat, hours: int) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.wait(60)
+        before = await delivered(cluster, chat)
+        cluster.now_ns += hours * 3_600 * NS
+        cluster.monitor._replace_projection(shifted(cluster.state, hours * 3_600 * NS), cluster.monitor.series, 0)
+        cluster.see(tick(cluster.now_ns, ClockChange(hours * 3_600 * NS)))
+        cluster.wait(5)
+        assert await delivered(cluster, chat) == []
+        cluster.run(30)
+        ends = await delivered(cluster, chat)
+    assert {body["id"] for body in ends} == {body["id"] for body in before} != set()
+    for body in ends:
+        assert 30 < (datetime.fromisoformat(body["until"]) - datetime.fromisoformat(body["since"])).total_seconds() < 99
+
+
+async def test_member_that_is_back_is_no_new_alert_if_another_gateway_sent_the_end_first(chat: Chat) -> None:
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        cluster.run(5)
+        await delivered(cluster, chat)
+        ((key, entry),) = cluster.notifier.shared_log.items()
+        cluster.notifier.merge({key: notification_log.ended(entry, "node3 was stopped.", cluster.now_ns)})
+        cluster.run(30)
+        assert statuses(await delivered(cluster, chat)) == ["resolved"]
+
+
+async def test_failure_lasts_until_some_gateway_has_delivered(chat: Chat) -> None:
+    chat.rejected = ""
+    async with running(AlertSettings(webhook=chat.url)) as cluster:
+        cluster.run(20, but=("node3",))
+        await until(lambda: bool(cluster.notifier.problems))
+        cluster.is_sending = False
+        cluster.run(1, but=("node3",))
+        await until(lambda: not cluster.notifier._wake[AlertChannel.WEBHOOK].is_set())
+        assert cluster.notifier.problems
+        ((key, entry),) = cluster.notifier.shared_log.items()
+        cluster.notifier.merge({key: notification_log.with_delivery(entry, AlertChannel.WEBHOOK, entry.active)})
+        assert not cluster.notifier.problems

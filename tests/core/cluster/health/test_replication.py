@@ -1,0 +1,113 @@
+"""Replication links as the view shows them."""
+
+from pathlib import Path
+
+from hypothesis import given
+
+from helios_desktop.core.cluster.health.replication import LinkHealth, commit_latency_ms, find_links
+from helios_desktop.core.model.observation import Observation
+from tests.core.cluster.reporting import report, viewed, watched
+from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
+from tests.core.cluster.test_fold_properties import play, recordings
+from tests.examples import examples
+
+
+def health(scene: Scene) -> dict[tuple[str, str], tuple[LinkHealth, str]]:
+    return {(link.source, link.target): (link.health, link.reason) for link in find_links(viewed(scene))}
+
+
+def heard(scene: Scene, node: str, p50: float) -> dict[str, object]:
+    return peer(node, p50=p50) | {"last_contact_unix": scene.now_ns // NS}
+
+
+def played(path: Path, until_s: float) -> Scene:
+    scene = Scene()
+    for observation in captured(path):
+        if observation.received_ns <= (START_S + until_s) * NS:
+            scene.see(observation)
+    return scene
+
+
+def test_leader_has_a_link_to_each_member() -> None:
+    scene = three_live()
+    scene.wait(1)
+    scene.frame("node1", "latency", latency(heard(scene, "node2", 0.8), heard(scene, "node3", 1.1)))
+    assert health(scene) == {("node1", "node2"): (LinkHealth.HEALTHY, ""), ("node1", "node3"): (LinkHealth.HEALTHY, "")}
+    first, _second = find_links(viewed(scene))
+    assert (first.lag, first.latency_ms, first.index) == (0, 0.8, 100)
+
+
+def test_lagging_or_slow_link_has_a_reason() -> None:
+    scene = three_live()
+    scene.wait(5)
+    scene.status("node1", "Leader", commit=5_000)
+    scene.status("node2", commit=100)
+    scene.status("node3", commit=5_000)
+    scene.frame("node1", "latency", latency(heard(scene, "node2", 1), heard(scene, "node3", 180)))
+    assert health(scene) == {
+        ("node1", "node2"): (LinkHealth.DEGRADED, "lagging"),
+        ("node1", "node3"): (LinkHealth.DEGRADED, "slow"),
+    }
+
+
+def test_link_without_response_is_broken() -> None:
+    scene = watched(*THREE)
+    report(scene, lost=("node3",))
+    assert health(scene)["node1", "node3"] == (LinkHealth.BROKEN, "partitioned")
+
+
+def test_links_of_a_leader_without_a_gateway_are_unknown() -> None:
+    scene = Scene()
+    scene.live("node2")
+    scene.status("node2")
+    assert health(scene) == {
+        ("node1", "node2"): (LinkHealth.UNKNOWN, "not reported"),
+        ("node1", "node3"): (LinkHealth.UNKNOWN, "not reported"),
+    }
+
+
+def test_match_index_from_a_go_gateway_is_the_index_of_the_link(captures: Path) -> None:
+    scene = played(captures / "steady_leader_60s_query.jsonl", 30)
+    links = find_links(viewed(scene))
+    assert [(link.source, link.target, link.health) for link in links] == [
+        ("node-3", "node-1", LinkHealth.HEALTHY),
+        ("node-3", "node-2", LinkHealth.HEALTHY),
+    ]
+    assert all(link.index is not None and link.latency_ms is not None for link in links)
+
+
+def test_follower_behind_a_go_gateway_has_no_links(captures: Path) -> None:
+    assert find_links(played(captures / "steady_follower_60s_header.jsonl", 30).state) == ()
+
+
+@examples(15)
+@given(recordings())
+def test_links_connect_members_without_duplicates(recording: list[Observation]) -> None:
+    state, _events = play(recording)
+    links = find_links(state)
+    ends = [(link.source, link.target) for link in links]
+    assert len(set(ends)) == len(ends)
+    assert all({link.source, link.target} <= set(state.members) and link.source != link.target for link in links)
+
+
+def test_members_without_a_leader_have_no_links() -> None:
+    scene = Scene()
+    scene.live(*THREE)
+    for node in THREE:
+        scene.status(node, leader="")
+    assert find_links(viewed(scene)) == ()
+
+
+def test_write_waits_for_the_fastest_majority() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.status("node1", "Leader")
+    for lost, expected in (((), 0.8), (("node2",), 300), (("node2", "node3"), None)):
+        scene.wait(5)
+        scene.status("node1", "Leader")
+        peers = (
+            peer(node, p50=p50) | {"last_contact_unix": START_S if node in lost else scene.now_ns // NS}
+            for node, p50 in (("node2", 0.8), ("node3", 300))
+        )
+        scene.frame("node1", "latency", latency(*peers))
+        assert commit_latency_ms(viewed(scene)) == expected

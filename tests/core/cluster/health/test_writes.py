@@ -1,0 +1,125 @@
+"""Whether writes work: a verdict of its own, which a leader alone does not prove."""
+
+from itertools import groupby
+
+import pytest
+
+from helios_desktop.core.model.health import Health, Writes
+from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from tests.core.cluster.polled import PolledCluster
+from tests.core.cluster.reporting import report, watched
+from tests.core.cluster.scene import NS, STOPPED, THREE, Scene
+
+
+def lead(scene: Scene, commit: int, last_log: int) -> Writes:
+    """Return the verdict one period after a status of the leader, which hears both followers."""
+    indices = {"last_log": last_log, "last_log_term": 1, "commit_index": commit, "applied_index": commit}
+    peers = [{"id": node, "latency": {"last_contact_unix": scene.now_ns // NS}} for node in THREE[1:]]
+    scene.real_status("node1", "Leader", indices=indices, peers=peers)
+    scene.wait(STATUS_PERIOD_S)
+    return scene.state.health.writes
+
+
+def test_leader_without_writes_is_idle_and_healthy() -> None:
+    scene = Scene()
+    scene.live("node1")
+    verdicts = [lead(scene, 100, 100) for _status in range(12)]
+    assert Writes.WORKING not in verdicts
+    assert (verdicts[-1], scene.state.health.level) == (Writes.IDLE, Health.HEALTHY)
+    assert lead(scene, 101, 101) is Writes.WORKING
+
+
+def test_rare_writes_do_not_flicker() -> None:
+    scene = Scene()
+    scene.live("node1")
+    verdicts = [lead(scene, 100 + number // 2, 100 + number // 2) for number in range(16)]
+    assert set(verdicts[8:]) == {Writes.WORKING}  # after three pauses, their length is known
+
+
+def test_writes_are_stopped_while_entries_wait_and_none_is_committed() -> None:
+    scene = Scene()
+    scene.live("node1")
+    lead(scene, 90, 90)
+    lead(scene, 100, 100)
+    verdicts = [lead(scene, 100, 101) for _status in range(4)]
+    assert verdicts[0] is not Writes.STOPPED  # the entry may have been appended just before
+    assert (verdicts[-1], scene.state.health.level) == (Writes.STOPPED, Health.CRITICAL)
+    assert lead(scene, 101, 101) is Writes.WORKING
+    (outage,) = scene.state.outages
+    assert (outage.is_leaderless, outage.ended_ns is None) == (False, False)
+
+
+def test_waiting_entries_of_a_follower_prove_nothing() -> None:
+    scene = Scene()
+    scene.live("node2")
+    indices = {"last_log": 867, "last_log_term": 1, "commit_index": 41, "applied_index": 41}
+    for _status in range(6):
+        scene.real_status("node2", indices=indices)
+        scene.wait(STATUS_PERIOD_S)
+        assert scene.state.health.writes is not Writes.STOPPED
+
+
+def test_no_quorum_stops_writes() -> None:
+    scene = watched(*THREE)
+    for node in ("node2", "node3"):
+        scene.frame(node, "error", STOPPED)
+    health = report(scene, lost=("node2", "node3"), reporting=("node1",), is_writing=False)
+    assert (health.level, health.writes, health.leader) == (Health.CRITICAL, Writes.STOPPED, None)
+
+
+def test_writes_are_unknown_if_the_members_without_a_report_could_form_a_quorum() -> None:
+    scene = watched("node3")
+    for term in range(2, 8):
+        scene.status("node3", "Candidate", term, leader="")
+        scene.wait(STATUS_PERIOD_S)
+    assert (scene.state.health.writes, scene.state.health.level) == (Writes.UNKNOWN, Health.CRITICAL)
+    assert not any(outage.is_proved for outage in scene.state.outages)
+
+
+@pytest.mark.parametrize("login_s", range(1, 9))
+def test_slow_logins_to_the_other_members_do_not_withdraw_good_news(login_s: int) -> None:
+    cluster, levels = PolledCluster(calm_s=0, connecting="bc"), []
+    for second in range(15):
+        if second == login_s:
+            cluster.connect("b")
+            cluster.connect("c")
+        cluster.run(1)
+        levels.append(cluster.state.health.level)
+    assert [level for level, _same in groupby(levels)] == [Health.UNKNOWN, Health.HEALTHY]
+
+
+def test_start_says_what_the_monitor_is_waiting_for() -> None:
+    cluster = PolledCluster(calm_s=1, connecting="bc")
+    waiting = "The next reports will show whether writes work."
+    assert cluster.state.health.detail == f"Connecting to b and c. {waiting}"
+    for name in "bc":
+        cluster.connect(name, Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(1)
+    assert "onnecting" not in cluster.state.health.detail
+
+
+def test_cluster_is_not_healthy_while_a_status_is_overdue() -> None:
+    cluster = PolledCluster()
+    del cluster.epochs["c:1"]  # only its peers still get its messages
+    cluster.run(3)
+    health = cluster.state.health
+    assert health.level is Health.UNKNOWN
+    assert "c has not responded for 3" in health.detail
+
+
+def test_members_that_wait_alike_are_all_named() -> None:
+    cluster = PolledCluster()
+    cluster.change("a", responds=False)
+    cluster.change("bc", commits=False)
+    cluster.run(6)
+    assert cluster.state.health.detail.endswith("b gets nothing from its leader. The same goes for c.")
+
+
+@pytest.mark.parametrize("are_applied", [False, True])
+def test_writes_work_without_the_leaders_status_only_if_the_followers_show_new_ones(are_applied: bool) -> None:
+    cluster = PolledCluster(calm_s=11)  # it ends with metrics, which are current for longer than a status
+    del cluster.epochs["a:1"]  # its status is missing, but its peers do not miss it yet
+    cluster.run(1)
+    cluster.load.per_second *= are_applied
+    cluster.run(2)
+    assert cluster.state.health.writes is (Writes.WORKING if are_applied else Writes.UNKNOWN)

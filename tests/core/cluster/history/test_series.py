@@ -1,0 +1,401 @@
+"""Series are contiguous, contain only finite numbers, and have breaks at gaps."""
+
+import math
+import random
+from typing import Any
+
+import pytest
+
+from helios_desktop.core.cluster.history.series import (
+    CAPACITY,
+    MAX_METRICS,
+    Series,
+    SeriesKey,
+    SeriesStore,
+    new_samples,
+    restore_series,
+    split_samples,
+)
+from helios_desktop.core.model.observation import Cause, Kind, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from tests.core.cluster.scene import START_S, STOPPED, Scene, latency, peer, three_live
+
+RATE = SeriesKey("commit_rate", "", "value")
+
+
+def filled(count: int) -> Series:
+    series = Series()
+    for number in range(count):
+        series.append(float(number), number * 2.0, origin="node1", is_after_gap=False)
+    return series
+
+
+def rates(scene: Scene) -> list[SeriesKey]:
+    return [key for key in scene.series.keys() if key.kind == "commit_rate"]  # noqa: SIM118 - no mapping
+
+
+def breaks(series: Series | None) -> list[float]:
+    assert series is not None
+    return [at - START_S for at in series.breaks_s.tolist()]
+
+
+def test_samples_are_split_at_any_nanosecond() -> None:
+    rng, began_ns = random.Random(5), 1_800_000_000 * NS
+    times_ns = sorted(rng.randrange(began_ns, began_ns + 60 * NS) for _sample in range(500))
+    book, key = SeriesStore(), SeriesKey("lag", "node1", "value")
+    book.put(key, series := Series())
+    for at_ns in times_ns:
+        series.append(at_ns / NS, 1.0, origin="node1", is_after_gap=False)
+    samples = new_samples(book, {})
+    for count, at_ns in enumerate(times_ns, 1):
+        known, _after = split_samples(samples, at_ns + 1_000)
+        parts = split_samples(samples, at_ns, known)
+        lengths = [len(half) for part in parts if (half := restore_series([part]).get(key)) is not None]
+        assert lengths == [length for length in (count, len(times_ns) - count) if length]
+
+
+@pytest.mark.parametrize("count", [0, 1, 255, 256, 257, 5_000, CAPACITY, CAPACITY + 1, 2 * CAPACITY + 77])
+def test_latest_samples_are_contiguous(count: int) -> None:
+    series = filled(count)
+    expected = [float(number) for number in range(max(0, count - CAPACITY), count)]
+    assert series.times_s.tolist() == expected
+    assert series.values.tolist() == [2 * time_s for time_s in expected]
+    assert (len(series), series.version) == (len(expected), count)
+
+
+def test_invalid_or_older_value_is_not_added() -> None:
+    series = filled(3)
+    for value in (math.nan, math.inf, 1.7e308, 10**400):
+        series.append(3.0, value, origin="node1", is_after_gap=False)
+    for time_s in (1.0, math.nan):
+        series.append(time_s, 5.0, origin="node1", is_after_gap=False)
+    assert series.version == 3
+
+
+def test_gaps_and_other_sources_begin_a_segment() -> None:
+    series = filled(60)
+    series.append(61.5, 1, origin="node1", is_after_gap=False)
+    assert series.breaks_s.tolist() == []
+    series.append(68, 1, origin="node1", is_after_gap=False)
+    series.append(69, 1, origin="node1", is_after_gap=True)
+    series.append(70, 1, origin="node2", is_after_gap=False)
+    series.append(71, 1, origin="node2", is_after_gap=False)
+    assert series.breaks_s.tolist() == [68, 69, 70]
+
+
+def test_breaks_are_dropped_with_their_samples() -> None:
+    series = Series()
+    rng = random.Random(3)
+    for number in range(3 * CAPACITY):
+        series.append(float(number), 1.0, origin=rng.choice("ab"), is_after_gap=False)
+    assert (series.breaks_s > series.times_s[0]).all()
+
+
+def test_commit_rate_comes_from_the_leaders_status() -> None:
+    scene = three_live()
+    for commit in (150, 250):
+        scene.wait(5)
+        scene.beat(commit=commit)
+    series = scene.series.get(RATE)
+    assert series is not None
+    assert series.values.tolist() == [10.0, 20.0]
+    assert series.times_s.tolist() == [START_S + 5, START_S + 10]
+    assert rates(scene) == [RATE]
+
+
+def test_latency_series_come_only_from_the_leader() -> None:
+    scene = three_live()
+    reported = latency(peer("node2", p50=1.5), peer("node3", p50=2.5))
+    for reported_peer in reported["peers"].values():
+        reported_peer["append_entries"]["p99_value_ms"] = 3.0
+    reported["aggregated"]["append_entries"] = reported["peers"]["node2"]["append_entries"]
+    reported["aggregated"]["request_vote"] = {**reported["peers"]["node2"]["append_entries"], "count": 0}
+    scene.frame("node1", "latency", reported)
+    scene.frame("node2", "latency", reported)
+    keys = scene.series.keys()
+    assert {(key.kind, key.name, key.stat) for key in keys if key.stat != "value"} == {
+        (kind, name, stat)
+        for kind, name in (("rpc", "append_entries"), ("peer", "node2"), ("peer", "node3"))
+        for stat in ("p50", "p99", "max")
+    }
+    series = scene.series.get(SeriesKey("peer", "node3", "p50"))
+    assert series is not None
+    assert series.values.tolist() == [2.5]
+
+
+def calls(count: int, p50: float) -> dict[str, float]:
+    reported = {
+        "last_value_ms": p50,
+        "min_value_ms": p50,
+        "max_value_ms": p50,
+        "avg_value_ms": p50,
+        "p50_value_ms": p50,
+    }
+    return {"count": count, **reported}
+
+
+def by_rest(p50: float, votes: int = 2) -> dict[str, Any]:
+    """Return the Go gateway's REST response for latency (wire.md §5), with vote requests to node2 only."""
+    kinds = {"append_entries": calls(9, p50), "request_vote": calls(votes, 7.0), "install_snapshot": calls(0, 0.0)}
+    never = {kind: calls(0, 0.0) for kind in (*kinds, "aggregated")}
+    return {
+        "aggregated": calls(11, p50),
+        "health_summary": {"healthy": 1, "unhealthy": 1, "total": 2},
+        "peers": {
+            "node2": {"peer_id": "node2", "address": "", **kinds, "aggregated": calls(11, 3.0)},
+            "node3": {"peer_id": "node3", "address": "", **never},
+        },
+    }
+
+
+def mixed(p50: float) -> dict[str, Any]:
+    """Return the mix of all RPCs to node2 in the status of a Go gateway (wire.md §3.1)."""
+    reported = {"p50_latency_ms": p50, "avg_latency_ms": p50, "sample_count": 11, "reachable": True}
+    return {"peers": [{"id": "node2", "latency": reported}, {"id": "node3"}]}
+
+
+def test_rest_latency_has_a_series_per_kind_of_rpc_with_a_sample_for_each_new_vote() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.real_status("node1", "Leader")
+    for votes in (2, 3, 3):
+        scene.rest("node1", RestCall.LATENCY, by_rest(1.5, votes))
+    found = {(key.name, key.rpc): scene.series.get(key) for key in scene.series.keys() if key.stat == "p50"}  # noqa: SIM118
+    values = {key: series.values.tolist() for key, series in found.items() if series is not None}
+    assert values == {("node2", ""): [1.5] * 3, ("node2", "request_vote"): [7.0]}
+
+
+def test_other_kind_of_measurement_begins_a_segment() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.real_status("node1", "Leader", **mixed(3.0))
+    for p50 in (1.5, 1.6):
+        scene.wait(1)
+        scene.rest("node1", RestCall.LATENCY, by_rest(p50))
+    scene.wait(3)
+    scene.real_status("node1", "Leader", **mixed(3.0))  # there is better, recent latency from REST
+    series = scene.series.get(SeriesKey("peer", "node2", "p50"))
+    assert series is not None
+    assert series.values.tolist() == [3.0, 1.5, 1.6]
+    assert breaks(series) == [1]
+    for _beat in range(4):
+        scene.wait(4)
+        scene.real_status("node1", "Leader", **mixed(3.5))
+    assert series.values.tolist() == [3.0, 1.5, 1.6, 3.5]
+    assert breaks(series) == [1, 21]
+
+
+def test_latency_of_a_peer_that_has_not_responded_since_is_no_sample() -> None:
+    scene = three_live()
+    for contact_s in (1, 2, 2, 2, 5):
+        scene.wait(1)
+        scene.frame("node1", "latency", latency(peer("node2") | {"last_contact_unix": int(START_S) + contact_s}))
+    series = scene.series.get(SeriesKey("peer", "node2", "p50"))
+    assert series is not None
+    assert (series.times_s - START_S).tolist() == [1, 2, 5]
+
+
+def test_metric_is_not_repeated_while_its_topic_is_off_or_before_it_is_reported_again() -> None:
+    scene = three_live()
+    scene.frame("node1", "custom_metrics", {"metrics": {"queue": {"type": "gauge", "value": 5}}})
+    for topics in (ALL_TOPICS, ALL_TOPICS - {Topic.CUSTOM_METRICS}, ALL_TOPICS):
+        scene.text("node1", subscribe_frame(topics), Kind.SENT)
+        scene.wait(5)
+        scene.status("node1", "Leader")
+    series = scene.series.get(SeriesKey("gauge", "queue", "value", "node1"))
+    assert series is not None
+    assert series.last_s <= START_S + 5
+
+
+def test_series_have_a_break_at_each_gap() -> None:
+    scene = three_live()
+    reported = latency(peer("node2"))
+    key = SeriesKey("peer", "node2", "p50")
+    for _ in range(3):
+        scene.wait(1)
+        scene.frame("node1", "latency", reported)
+    assert breaks(scene.series.get(key)) == []
+    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.wait(1)
+    scene.live("node1")
+    scene.status("node1", "Leader")
+    scene.frame("node1", "latency", reported)
+    assert breaks(scene.series.get(key)) == [4]
+    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY}), Kind.SENT)
+    scene.wait(1)
+    scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
+    scene.wait(1)
+    scene.frame("node1", "latency", reported)
+    assert breaks(scene.series.get(key)) == [4, 6]
+
+
+def test_no_commit_rate_across_a_restart_or_gap() -> None:
+    scene = three_live()
+    scene.wait(5)
+    scene.status("node1", "Leader", commit=5)
+    assert rates(scene) == []
+    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.wait(2)
+    scene.live("node1")
+    scene.status("node1", "Leader", commit=500)
+    assert rates(scene) == []
+
+
+def test_new_leader_begins_a_new_segment() -> None:
+    scene = three_live()
+    for commit in (110, 120):
+        scene.wait(5)
+        scene.beat(commit=commit)
+    for commit in (130, 140):
+        scene.wait(5)
+        scene.beat("node2", 2, commit)
+    assert breaks(scene.series.get(RATE)) == [15]
+
+
+def test_values_of_a_follower_stand_in_without_a_leader() -> None:
+    scene = Scene()
+    scene.live("node2")
+    for commit in (100, 150):
+        scene.status("node2", commit=commit)
+        scene.wait(5)
+    assert rates(scene) == [RATE]
+
+
+def test_key_without_samples_has_no_series() -> None:
+    assert SeriesStore().get(RATE) is None
+
+
+def values(scene: Scene, key: SeriesKey) -> list[float]:
+    series = scene.series.get(key)
+    return [] if series is None else series.values.tolist()
+
+
+def test_follower_lag_is_updated_in_each_status_period_and_unknown_while_it_is_down() -> None:
+    scene = three_live()
+    for behind in (30, 20):
+        scene.wait(5)
+        scene.status("node1", "Leader", commit=500)
+        scene.status("node2", commit=500 - behind)
+        scene.tick()
+    assert values(scene, SeriesKey("lag", "node2", "value"))[-2:] == [30, 20]
+    assert values(scene, SeriesKey("lag", "node1", "value")) == []
+    before = values(scene, SeriesKey("lag", "node3", "value"))
+    scene.frame("node3", "error", STOPPED)
+    scene.wait(5)
+    scene.status("node1", "Leader", commit=600)
+    assert values(scene, SeriesKey("lag", "node3", "value")) == before
+
+
+def test_lag_of_another_leader_begins_a_new_segment() -> None:
+    scene = three_live()
+    scene.wait(5)
+    scene.beat(commit=120)
+    scene.wait(5)
+    scene.beat("node2", 2, 130)
+    assert breaks(scene.series.get(SeriesKey("lag", "node3", "value"))) == [10]
+
+
+def test_term_series_rises_with_its_message() -> None:
+    scene = three_live()
+    scene.wait(7)
+    scene.beat("node2", 2, 130)
+    scene.wait(5)
+    series = scene.series.get(SeriesKey("term", "", "value"))
+    assert series is not None
+    assert [(at - START_S, term) for at, term in zip(series.times_s, series.values, strict=True)] == [
+        (0, 1), (1, 1), (5, 1), (7, 2), (10, 2),
+    ]  # fmt: skip
+
+
+def test_merged_series_have_a_break_at_a_blind_span() -> None:
+    scene = three_live()
+    scene.wait(5)
+    scene.beat(commit=110)
+    for node in ("node1", "node2", "node3"):
+        scene.phase(node, Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.wait(2)
+    scene.live("node1", "node2", "node3")
+    scene.beat(commit=120)
+    scene.wait(3)
+    assert breaks(scene.series.get(SeriesKey("term", "", "value"))) == [10]
+
+
+def test_message_rate_has_a_series_per_connected_gateway() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.phase("node2", Phase.BACKOFF, Cause.REFUSED)
+    for _second in range(15):
+        scene.wait(1)
+        scene.status("node1")
+        scene.status("node1")
+    found = values(scene, SeriesKey("messages", "", "value", "node1"))
+    assert found[-1] == pytest.approx(2)
+    assert values(scene, SeriesKey("messages", "", "value", "node2")) == []
+
+
+def test_gauges_are_sampled_once_per_status_period_and_counters_when_they_change_or_rest() -> None:
+    scene = Scene()
+    scene.live("node1")
+    for count in (100, 150):
+        scene.wait(1)
+        scene.status("node1")
+        scene.frame("node1", "custom_metrics", {
+            "requests": {"type": "counter", "value": count}, "depth": {"type": "gauge", "value": 7},
+        })  # fmt: skip
+        scene.wait(4)
+    scene.status("node1")
+    scene.wait(5)
+    requests = scene.series.get(SeriesKey("counter", "requests", "value", "node1"))
+    assert requests is not None
+    assert requests.values.tolist() == [100, 150, 150]
+    assert [at - START_S for at in requests.times_s] == [1, 6, 14]
+    assert values(scene, SeriesKey("gauge", "depth", "value", "node1")) == [7, 7, 7]
+
+
+def test_counter_grows_evenly_if_its_messages_arrive_just_before_or_after_a_tick() -> None:
+    scene, passed_s = Scene(), 0
+    scene.live("node1")
+    for wait_s in (4, 6, 4, 6, 4, 6):
+        scene.wait(wait_s)
+        passed_s += wait_s
+        scene.status("node1")
+        scene.frame("node1", "custom_metrics", {"requests": {"type": "counter", "value": 20 * passed_s}})
+    requests = scene.series.get(SeriesKey("counter", "requests", "value", "node1"))
+    assert requests is not None
+    assert (requests.values / (requests.times_s - START_S)).tolist() == [20] * 6
+
+
+def test_number_of_metric_series_is_limited() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.status("node1")
+    scene.wait(4)
+    reported = {f"metric{number}": {"type": "gauge", "value": number} for number in range(MAX_METRICS + 9)}
+    scene.frame("node1", "custom_metrics", reported)
+    scene.wait(1)
+    assert sum(key.kind == "gauge" for key in scene.series.keys()) == MAX_METRICS  # noqa: SIM118 - no mapping
+
+
+def test_counter_has_no_peak_when_its_node_is_back() -> None:
+    scene = Scene()
+    scene.live("node1")
+    for wait_s, count in ((1, 0), (5, 100), (60, 1_300), (5, 1_400)):
+        scene.wait(wait_s - 1)
+        scene.status("node1")
+        scene.wait(1)
+        scene.frame("node1", "custom_metrics", {"seconds": {"type": "histogram", "value": count}})
+    observed = scene.series.get(SeriesKey("counter", "seconds", "value", "node1"))
+    assert observed is not None
+    assert observed.values.tolist()[-3:] == [100, 1_300, 1_400]
+    assert observed.breaks_s.tolist() == [observed.times_s[-2]]
+
+
+def test_commit_rate_does_not_drop_to_zero_between_two_close_statuses() -> None:
+    scene = three_live()
+    for wait_s, commit in ((5, 200), (1, 200), (4, 300), (1, 300), (1, 300), (1, 300)):
+        scene.wait(wait_s)
+        scene.beat(commit=commit)
+    assert values(scene, RATE) == [20, 20, 0]

@@ -1,0 +1,66 @@
+"""A fault that comes soon after another one is not mistaken for it. The recordings are of a real etcd."""
+
+import lzma
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Cause, Observation, Phase
+from tests.core.cluster.polled import PolledCluster
+
+
+@pytest.mark.parametrize(
+    ("name", "killed", "frozen"),
+    [
+        ("follower_killed_then_another_frozen", ("n1",), ("n2",)),
+        ("leader_killed_then_two_frozen", ("n3",), ("n1", "n2")),
+        ("two_killed_then_two_frozen", ("n1", "n3"), ("n2", "n3")),
+    ],
+)
+def test_freeze_after_a_restart_is_an_incident_of_its_own(
+    name: str, killed: tuple[str, ...], frozen: tuple[str, ...]
+) -> None:
+    data = lzma.decompress((Path(__file__).parents[1] / "real_faults" / f"{name}.json.xz").read_bytes())
+    state, resolved = ClusterState(), []
+    for observation in msgspec.json.decode(data, type=list[Observation]):
+        state, events = fold(state, observation)
+        resolved += [one.body for one in events if isinstance(one.body, Incident) and one.body.until_ns is not None]
+        assert "disk_hangs" not in {finding.cause for finding in state.health.findings}
+    assert [(one.cause, one.nodes) for one in resolved] == [("stopped", killed), ("frozen", frozen)]
+    assert all(one.severity >= Severity.WARNING for one in resolved)
+
+
+def test_restarts_in_turn_are_each_a_warning() -> None:
+    cluster = PolledCluster(calm_s=20)
+    for node, started_s in (("b", 30), ("c", 70)):
+        cluster.change(node, responds=False)
+        cluster.run(10)
+        cluster.change(node, responds=True, started_s=started_s)
+        cluster.run(30)
+    cluster.run(150)
+    found = [(incident.cause, incident.nodes, incident.severity) for incident in cluster.incidents]
+    assert found == [("stopped", ("b",), Severity.WARNING), ("stopped", ("c",), Severity.WARNING)]
+
+
+@pytest.mark.parametrize(
+    ("cause", "headline"),
+    [
+        (Cause.REFUSED, "c is probably stopped"),
+        (Cause.TIMEOUT, "c is unreachable"),
+        (Cause.SSH_UNREACHABLE, "c is unreachable"),
+    ],
+)
+def test_member_that_is_lost_after_the_restart_of_another_is_named(cause: Cause, headline: str) -> None:
+    cluster = PolledCluster(calm_s=20)
+    cluster.change("b", responds=False)
+    cluster.run(10)
+    cluster.change("b", responds=True, started_s=30)
+    cluster.run(20)
+    cluster.connect("c", Phase.BACKOFF, cause)
+    cluster.run(15)
+    assert cluster.state.health.headline == headline

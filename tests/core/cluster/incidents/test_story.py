@@ -1,0 +1,318 @@
+"""The stories of real and simulated faults are true, in the right tense, and say nothing twice."""
+
+import re
+from collections import Counter
+from datetime import UTC
+from functools import cache
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.headline import headline_since_ns
+from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.model.health import Reachability
+from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.timestamps import NS
+from tests.tools.lab.catalogue import FAULTS
+from tests.tools.lab.declaration import EFFECTS
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
+from tests.tools.lab.truth import Truth, gaps
+from tests.tools.truth.faults import CAUSES
+from tests.tools.truth.run import ALL_GATEWAYS, Run, Scenario
+
+_PRESENT = re.compile(
+    r"\b(is|are|has|does|runs|responds|refuses|reports|waits|gets|takes|needs|blocks|looks|counts|locks|hits|lowers"
+    r"|forces|interrupts|remains|would \w+ed)\b"
+)
+
+
+@cache
+def lab_incidents(name: str) -> tuple[Truth, list[Incident], ClusterState]:
+    """Return the last version of each incident, as a journal stores it, and the last state."""
+    run, state = read_run(RECORDINGS / f"{name}{SUFFIX}"), ClusterState()
+    found: dict[tuple[str, int], Incident] = {}
+    for observation in run.product:
+        state, events = fold(state, observation)
+        found |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
+    return run.truth, msgspec.json.decode(msgspec.json.encode([*found.values()]), type=list[Incident]), state
+
+
+def check_wording(story: IncidentStory) -> None:
+    told = [story.title, story.why, *(" ".join(one[:2]) for one in story.evidence)]
+    texts = [*told, *story.impact, *(one.what for one in story.marks), *(one.what for one in story.steps)]
+    sentences = Counter(one.strip(". ") for text in texts for one in text.split(". ") if one.strip())
+    assert [one for one, count in sentences.items() if count > 1 and not one.startswith(("The same", "Its up"))] == []
+    assert story.why
+    assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join(texts)), story.text
+    assert [one.at_ns for one in story.marks] == sorted(one.at_ns for one in story.marks)
+    assert all(story.range_ns[0] <= one.at_ns <= story.range_ns[1] for one in story.marks)
+    assert story.range_ns[1] - story.range_ns[0] >= 60 * NS - 1
+    if story.incident.until_ns is not None:
+        assert not _PRESENT.search(" ".join(told)), story.text
+        assert not any(step.what.startswith(("Start", "Bring back", "Wait")) for step in story.steps)
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_story_of_a_real_fault_has_the_right_member_and_cause(name: str) -> None:
+    truth, incidents, state = lab_incidents(name)
+    expected, stories = FAULTS[name].expected, [incident_story(one, state, UTC) for one in incidents]
+    suspects = {node for mark in truth.marks for node in mark.suspects}
+    causes = {one.cause for one in incidents}
+    assert causes <= {*expected.causes, *expected.alternatives, *expected.side_effects, *EFFECTS}
+    assert causes or not expected.causes
+    for story in stories:
+        check_wording(story)
+        assert story.incident.cause in EFFECTS or set(re.findall(r"\bn\d\b", story.title)) <= suspects
+        assert story.incident.is_planned or any(one.message for one in story.evidence), story.text
+        for mark in story.marks:
+            if mark.what.endswith(" became leader"):
+                at_s = (mark.at_ns - truth.zero_ns) / NS
+                assert any(mark.what.startswith(one.node) and abs(one.since - at_s) < 4 for one in truth.leaders)
+
+
+@pytest.mark.parametrize("kind", sorted(CAUSES))
+def test_story_of_a_simulated_fault_is_well_worded(kind: str) -> None:
+    run = Run(Scenario(kind, is_leader=True, duration_s=15), "documented")
+    run.run()
+    for incident in run.results[ALL_GATEWAYS].found:
+        check_wording(incident_story(incident, run.monitors[ALL_GATEWAYS].state, UTC))
+
+
+@pytest.mark.parametrize("cause", RULES)
+@pytest.mark.parametrize("nodes", [("n1",), ("n1", "n2")])
+def test_each_rule_has_a_story_in_the_past_tense(cause: str, nodes: tuple[str, ...]) -> None:
+    incident = Incident(subject="", cause=cause, nodes=nodes, since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    check_wording(incident_story(incident, ClusterState(), UTC))
+
+
+@pytest.mark.parametrize(
+    ("detail", "clue", "words"),
+    [("crashed", "stopped", "ended (crashed)"), ("", "stopped:reported", "stopped, as its gateway reported")],
+)
+def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(detail: str, clue: str, words: str) -> None:
+    clues = (Clue(kind=clue, node="n1"),)
+    incident = Incident(subject="", cause="stopped", nodes=("n1",), since_ns=NS, phrases=("it fails", "it failed"))
+    story = incident_story(replace(incident, until_ns=9 * NS, detail=detail, clues=clues), ClusterState(), UTC)
+    assert story.why.endswith(f" {words}.")
+    assert story.steps
+    assert not any("power loss" in step.why or "machine" in step.what for step in story.steps)
+
+
+def test_incident_that_is_over_needs_no_state() -> None:
+    _truth, (incident,), _state = lab_incidents("power-off-leader")
+    story = incident_story(incident, ClusterState(), UTC)
+    assert story.title == "n1 was stopped"
+    assert (
+        story.why
+        == "The process of the leader ended, or its machine went down. The other members elected a new leader."
+    )
+    assert story.impact.what.startswith("Stopped for 0.9 to 3.1")
+    assert [one.what for one in story.marks] == [
+        "n1 stopped responding",
+        "n3 became leader",
+        "n1 was back after a restart",
+    ]
+    assert story.evidence[0].message is not None
+    assert "has_restarted" in story.evidence[0].message.text
+
+
+def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> None:
+    _truth, (incident,), state = lab_incidents("peer-certificate-wrong")
+    story = incident_story(incident, state, UTC)
+    assert (story.title, story.steps[0].what[:18]) == ("n1 is probably stuck after a restart", "Read the log of n1")
+    story = incident_story(incident, replace(state, open_incidents=()), UTC, incident.since_ns + 20 * NS)
+    assert story.title == "n1 was probably stuck after a restart"
+    assert story.duration.split() == ["for", "at", "least", "20", "s"]
+    assert story.period.endswith("Its end was not recorded.")
+
+
+def test_cause_that_follows_a_partition_has_its_own_time() -> None:
+    truth, (incident,), state = lab_incidents("force-new-cluster-in-partition")
+    story = incident_story(incident, state, UTC)
+    assert next(one.at_ns for one in story.marks if one.what == "A second leader appeared") > truth.zero_ns
+    assert story.duration == ""
+
+
+def test_writes_did_not_continue_if_another_incident_stopped_or_slowed_them() -> None:
+    _truth, (links, _killed), state = lab_incidents("followers-cut")
+    assert incident_story(links, state, UTC).impact.what == "Stopped for part of the time."
+    _truth, incidents, state = lab_incidents("killed-follower-and-slow-disk")
+    assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for at least 3") for one in incidents)
+
+
+def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
+    _truth, (_forced, restart), state = lab_incidents("force-new-cluster")
+    story = incident_story(restart, state, UTC)
+    assert story.duration.startswith("for up to ")
+    assert story.marks[0].what == "n3 was last seen working"
+
+
+def recorded_stories(name: str) -> list[IncidentStory]:
+    """Return the stories as the window shows them in a recording: without what only the last state knows."""
+    _truth, incidents, state = lab_incidents(name)
+    return [incident_story(one, replace(state, open_incidents=()), UTC, state.now_ns) for one in incidents]
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -> None:
+    truth = lab_incidents(name)[0]
+    for story in recorded_stories(name):
+        since_s, until_s = ((at_ns - truth.zero_ns) / NS for at_ns in story.span_ns)
+        if any(end - begin > 1.4 and since_s < end and begin < until_s for begin, end in gaps(truth)[:-1]):
+            assert "Writes continued." not in (story.impact.what, story.incident.writes_text)
+
+
+def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() -> None:
+    _stop, disk = recorded_stories("killed-follower-and-slow-disk")
+    assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
+    assert disk.period.endswith("It seemed to be over when the recording stopped.")
+    assert disk.impact.what.startswith("Slow for at least 3")
+
+
+@pytest.mark.parametrize(
+    ("name", "title", "impact"),
+    [
+        ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
+        ("quota-exceeded", "A full database blocked writes", "Refused for 39.9"),
+        ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
+        ("data-diverges", "Data differed on n1", ""),
+        ("single-killed", "n1 was stopped", "Stopped while no member was running."),
+        ("certificates-expire", "n1, n2 and n3 needed a new certificate", "Unknown for about 4"),
+    ],
+)
+def test_title_and_impact(name: str, title: str, impact: str) -> None:
+    story = recorded_stories(name)[-1]
+    assert story.title == title
+    assert story.impact.what.startswith(impact)
+
+
+def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None:
+    (story,) = recorded_stories("mtu-black-hole")
+    assert story.incident.outage is not None
+    assert story.incident.outage.label == "no writes"
+    assert "no leader" not in story.impact.more
+
+
+def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
+    shrank = next(one for one in recorded_stories("force-new-cluster")[0].marks if "shrank" in one.what)
+    assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns
+
+
+def lab_story(name: str) -> IncidentStory:
+    _truth, (incident,), state = lab_incidents(name)
+    return incident_story(incident, state, UTC)
+
+
+def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
+    story = lab_story("too-many-requests-on-a-busy-machine")
+    assert (story.title, story.incident.outages) == ("n1 was overloaded", 1)
+    assert "then slow or failing for at least" in story.impact.what
+    assert story.incident.writes_text == "Writes were slow or failed."
+    assert "Writes were possible again" not in story.text
+    assert story.incident.outage is not None
+    assert story.incident.outage.label == "writes stuck"
+    assert story.graphs == ("pending", "commit_rate")
+
+
+def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_out() -> None:
+    story = lab_story("slow-links")
+    assert story.marks[0][1:] == ("First seen;", "it may have begun earlier")
+    assert story.duration.startswith("for at least")
+    assert "between the members" in story.steps[0].what
+    assert story.impact.what.startswith("Slow for")
+
+
+def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
+    story = lab_story("single-killed")
+    assert story.marks[0][1:] == ("n1 stopped responding", "at this time or later")
+    assert "firewall" not in story.text
+
+
+def test_new_learner_is_called_a_learner() -> None:
+    assert "n4 added as a learner" in lab_story("learner-by-snapshot").why
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_member_that_was_lost_after_a_time_still_worked_then(name: str) -> None:
+    truth = lab_incidents(name)[0]
+    for story in recorded_stories(name):
+        if story.marks and story.marks[0].more == "at this time or later":
+            at_s = (story.marks[0].at_ns - truth.zero_ns) / NS
+            assert any(-0.3 < mark.at - at_s < 5 for mark in truth.marks), story.text
+
+
+def test_member_that_is_cut_off_goes_on_reporting_so_its_loss_has_no_earliest_time() -> None:
+    assert lab_story("one-way-cut").marks[0].more == "around this time"
+
+
+def test_end_of_a_bad_network_is_that_of_its_last_symptom() -> None:
+    incident = Incident(subject="", cause="blocked_messages", since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "Entries arrived again"
+    incident = replace(incident, clues=(Clue(kind="broken_link"),))
+    assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "The last symptom ended"
+
+
+def test_end_of_a_hung_disk_is_not_claimed_if_slow_disks_kept_the_incident_open() -> None:
+    incident = Incident(subject="", cause="disk_hangs", since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    clue = Clue(kind="slow_disk:count", text="4 of its 86 backend commits within 32 s are slow.")
+    story = incident_story(replace(incident, clues=(clue,)), ClusterState(), UTC)
+    assert (story.duration, story.marks[-1].what) == ("with symptoms for 8\xa0s", "The last symptom ended")
+    assert story.evidence[0].what == "4 of its 86 backend commits within 32 s were slow."
+
+
+@pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
+def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(name: str) -> None:
+    repair_s = next(mark.at for mark in lab_incidents(name)[0].marks if mark.phase == "repair")
+    (story,) = recorded_stories(name)
+    assert story.incident.slow_s < repair_s + 2
+    assert story.duration.startswith("with symptoms") or story.span_ns[1] - story.span_ns[0] < (repair_s + 2) * NS
+
+
+def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
+    (story,) = recorded_stories("crash-loop")
+    assert story.incident.detail == "7 restarts"
+    assert "restarted 7 times" in story.evidence[0].what
+
+
+def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
+    _truth, (_links, killed), state = lab_incidents("followers-cut")
+    story = incident_story(killed, replace(state, open_incidents=()), UTC, state.now_ns)
+    assert story.impact.what == f"Stopped{state.outages[-1].for_text}."
+
+
+def test_timeline_of_a_replaced_member_has_each_change() -> None:
+    removed, added = recorded_stories("replace-member")[0].marks
+    assert (removed.what, added.what) == ("n2 was removed", "n2 was added")
+    assert added.at_ns - removed.at_ns == pytest.approx(15 * NS, abs=NS)
+
+
+def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
+    _truth, (stop, _disk), state = lab_incidents("killed-follower-and-slow-disk")
+    first = next(one for one in state.role_spans[stop.node] if one.since_ns > stop.since_ns)
+    assert first.reachability is Reachability.UNREACHABLE
+
+
+def test_member_that_is_killed_after_large_reads_has_one_story_with_both() -> None:
+    _truth, (incident,), state = lab_incidents("killed-after-large-reads")
+    story = incident_story(incident, state, UTC)
+    assert (story.title, story.duration) == (f"{incident.node} was stopped after large reads", "")
+    assert [one.what for one in story.marks[:2]] == ["The large reads began", f"{incident.node} stopped responding"]
+    assert "memory" in story.graphs
+    assert any("paginate" in step.what for step in story.steps)
+
+
+def test_lasting_incident_has_one_duration_that_only_grows() -> None:
+    state, seen = ClusterState(), set()
+    for observation in read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}").product:
+        state, _events = fold(state, observation)
+        for incident in state.open_incidents:
+            if state.health.headline.endswith("has a slow disk") and incident.cause == "slow_disk":
+                seen.add(headline_since_ns(state, state.health))
+                so_far = f"({length_text(incident.since_ns, state.now_ns)} so far)"
+                assert (seen, incident_story(incident, state, UTC).duration) == ({incident.since_ns}, so_far)
+    assert seen

@@ -1,0 +1,171 @@
+"""Each fault that the demo offers is one incident with the right member, looked at when it is over."""
+
+from collections.abc import Callable
+from datetime import UTC
+from typing import NamedTuple
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Observation, tick
+from helios_desktop.core.model.timestamps import NS
+from helios_gateway.simulation.engine.faults import (
+    ClusterFault,
+    Freeze,
+    Heal,
+    Lose,
+    Partition,
+    Slow,
+    SlowDisk,
+    Start,
+    Stop,
+    Thaw,
+)
+from helios_gateway.simulation.engine.network import NetworkProfile
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.observer import SimulationObserver
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.core.cluster.incidents.test_story import check_wording
+
+FAULT_S = 30
+
+
+class Demo:
+    """The simulation with the messages of the demo gateway, folded without a socket."""
+
+    def __init__(self, seed: int = 1, delay_s: float = 0.000_25) -> None:
+        simulation = Simulation(seed=seed, is_calm=True, network_profile=NetworkProfile(delay_s))
+        self.cluster = SimulatedCluster(simulation, now_ns=lambda: 0, speed=1, since_ns=1_800_000_000 * NS)
+        self.state = ClusterState()
+        self.incidents: dict[tuple[str, int], Incident] = {}
+
+        self._observer = SimulationObserver(self.cluster, self.cluster.time_ns, self._see)
+        self._second = 0
+
+    def _see(self, observation: Observation) -> None:
+        self.state, events = fold(self.state, observation)
+        self.incidents |= {event.body.key: event.body for event in events if isinstance(event.body, Incident)}
+
+    def run(self, seconds: int) -> None:
+        """Let simulated time pass."""
+        for _ in range(seconds):
+            for node in self.cluster.members():
+                if self._second % 5 == 0:
+                    self._observer.send_status(node)
+                if self.cluster.is_running(node):
+                    self._observer.send(node, "latency", self.cluster.latency(node))
+                    if self._second % 10 == 0:
+                        self._observer.send(node, "uptime", self.cluster.uptime(node))
+            self.cluster.catch_up(0.3)
+            self._see(tick(self.cluster.time_ns()))
+            self.cluster.catch_up(0.7)
+            self._second += 1
+
+    def stories(self) -> list[IncidentStory]:
+        """Return the stories as a recording would have them."""
+        return [incident_story(one, ClusterState(), UTC, self.state.now_ns) for one in self.incidents.values()]
+
+
+class Case(NamedTuple):
+    """A fault of a member, its repair, and the expected incident."""
+
+    begin: Callable[[str], ClusterFault]
+    end: Callable[[str], ClusterFault]
+    cause: str
+    detail: str = ""
+
+
+def heal(_node: str) -> ClusterFault:
+    return Heal()
+
+
+CASES = {
+    "stop": Case(Stop, Start, "stopped"),
+    "freeze": Case(Freeze, Thaw, "frozen"),
+    "partition": Case(lambda node: Partition((node,)), heal, "partitioned"),
+    "one way": Case(lambda node: Partition((node,), one_way=True), heal, "partitioned"),
+    "latency": Case(lambda node: Slow(200, node), heal, "slow_replication", "the disk or the network"),
+    "slow disk": Case(
+        lambda node: SlowDisk(node, 500), lambda node: SlowDisk(node, 0), "slow_replication", "probably the disk"
+    ),
+    "loss": Case(lambda node: Lose(0.5, node), heal, "packet_loss"),
+}
+
+
+def after_fault(case: Case, *, is_leader: bool, seed: int = 1) -> tuple[Demo, str, int]:
+    """Return the demo well after the fault, the member, and when the fault began."""
+    demo = Demo(seed)
+    demo.run(16)
+    node = next(one for one in demo.state.members if (one == demo.state.health.leader) is is_leader)
+    since_ns = demo.cluster.time_ns()
+    demo.cluster.inject(case.begin(node))
+    demo.run(FAULT_S)
+    demo.cluster.inject(case.end(node))
+    demo.run(25)
+    return demo, node, since_ns
+
+
+@pytest.mark.parametrize("is_leader", [True, False], ids=["leader", "follower"])
+@pytest.mark.parametrize("name", CASES)
+def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_leader: bool) -> None:
+    case = CASES[name]
+    demo, node, since_ns = after_fault(case, is_leader=is_leader)
+    (story,) = demo.stories()
+    incident = story.incident
+    check_wording(story)
+    assert (incident.cause, incident.nodes, incident.detail) == (case.cause, (node,), case.detail)
+    assert node in story.title
+    assert story.span_ns == pytest.approx((since_ns, since_ns + FAULT_S * NS), abs=5 * NS)
+    # A member that returns from a partition with a higher term forces an election.
+    assert (story.impact.what == "Writes continued.") is not (is_leader or name == "partition"), story.text
+    assert (incident.writes_text == "Writes continued.") is (story.impact.what == "Writes continued.")
+    assert demo.state.health.level is Health.HEALTHY
+
+
+def test_restarted_member_is_back_when_the_leader_hears_from_it() -> None:
+    demo, _node, since_ns = after_fault(CASES["stop"], is_leader=False)
+    assert demo.stories()[0].span_ns[1] - since_ns < (FAULT_S + 3) * NS
+
+
+def test_calm_demo_has_no_incident() -> None:
+    demo = Demo()
+    demo.run(120)
+    assert demo.incidents == {}
+
+
+def test_cluster_whose_links_were_always_long_has_no_incident() -> None:
+    demo = Demo(delay_s=0.07)
+    demo.run(30)
+    assert demo.state.health.level is Health.HEALTHY
+    assert demo.incidents == {}
+
+
+def test_advice_for_a_reported_stop_has_no_doubt_about_a_firewall() -> None:
+    demo = Demo()
+    demo.run(10)
+    demo.cluster.inject(Stop("node2"))
+    demo.run(10)
+    (incident,) = demo.state.open_incidents
+    assert demo.state.health.members["node2"].lost_text == "Stopped"
+    assert "firewall" not in incident_story(incident, demo.state, UTC).text
+    guess = replace(demo.state, open_incidents=(replace(incident, is_probable=True),))
+    assert "firewall" in incident_story(incident, guess, UTC).text
+
+
+def test_time_without_a_leader_lasts_until_a_stopped_member_is_started() -> None:
+    demo = Demo()
+    demo.run(10)
+    leader = demo.state.health.leader or ""
+    follower = next(node for node in demo.state.members if node != leader)
+    for node in (leader, follower):
+        demo.cluster.inject(Stop(node))
+    demo.run(14)  # the last periodic status is 4 s old
+    started_ns = demo.cluster.time_ns()
+    demo.cluster.inject(Start(follower))
+    demo.run(10)
+    assert demo.state.outages[-1].lasted_ns >= started_ns

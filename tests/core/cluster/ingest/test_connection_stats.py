@@ -1,0 +1,352 @@
+"""Message counts and rates, subscriptions, round trips, lost messages, timeouts and gaps."""
+
+import json
+from collections.abc import Callable
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.ingest import connection_stats
+from helios_desktop.core.cluster.state import MAX_SPANS
+from helios_desktop.core.model.event import ConnectionEvent, Gap, NodeReach
+from helios_desktop.core.model.messages import Malformed, Unknown
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Kind, Phase, connection_observation
+from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, UNSUBSCRIBE_FRAME, subscribe_frame
+from tests.core.cluster.scene import NS, THREE, Scene, real_data, three_live, types
+
+
+def test_each_message_is_one_event() -> None:
+    scene = Scene()
+    scene.live("node1")
+    for message_type in ("pong", "custom_metrics", "brand_new"):
+        (event,) = scene.frame("node1", message_type, {}, timestamp="2024-01-15T10:30:00Z")
+        assert (event.type, event.timestamp, event.observer) == (message_type, "2024-01-15T10:30:00Z", "node1")
+        assert not event.is_derived
+
+
+def test_malformed_messages_are_counted_and_are_events_with_their_text() -> None:
+    scene = Scene()
+    scene.live("node1")
+    for text in ("not json", '{"type":"status","data":5}'):
+        (event,) = scene.text("node1", text)
+        assert event.type == "malformed"
+        assert isinstance(event.body, Malformed)
+        assert event.body.raw == text
+    assert (scene.observer("node1").malformed, scene.observer("node1").messages) == (2, 2)
+
+
+def test_received_type_with_the_name_of_an_inferred_one_is_kept() -> None:
+    scene = three_live()
+    (event,) = scene.frame("node1", "leader_lost", {})
+    assert isinstance(event.body, Unknown)
+    assert scene.state.health.leader == "node1"
+
+
+def test_state_has_the_time_of_the_last_observation() -> None:
+    scene = Scene()
+    clocks_ns = []
+    seen: list[Callable[[], object]] = [
+        lambda: scene.phase("node1", Phase.LIVE),
+        lambda: scene.text("node1", PING_FRAME, Kind.SENT),
+        lambda: scene.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT),
+        lambda: scene.text("node1", "", Kind.SENT),
+        lambda: scene.frame("node1", "pong", None),
+        lambda: scene.rest("node1", RestCall.SNAPSHOT, {"has_snapshot": False}),
+        lambda: scene.text("node1", "{}", Kind.REST, "GET /elsewhere"),
+    ]
+    for see in seen:
+        scene.now_ns += NS
+        see()
+        clocks_ns.append(scene.state.now_ns - scene.now_ns)
+    assert clocks_ns == [0] * 7
+
+
+def test_confirmed_subscriptions_end_with_the_connection() -> None:
+    scene = three_live()
+    assert scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+
+
+def test_ending_a_gap_keeps_the_others() -> None:
+    lasting = tuple(Gap(node, "disconnected", 5) for node in ("node1", "node2", "node3"))
+    ended = replace(lasting[1], until_ns=9)
+    assert connection_stats.end_gap(lasting, 9, "node2", "disconnected") == ((lasting[0], ended, lasting[2]), ended)
+
+
+def test_oldest_ended_gap_is_dropped() -> None:
+    lasting = tuple(Gap(f"node{number}", "disconnected", number) for number in range(MAX_SPANS))
+    new = Gap("node", "disconnected", MAX_SPANS)
+    assert connection_stats.add_gap(lasting, new) == (*lasting[1:], new)
+    for at in (0, 7, MAX_SPANS - 1):
+        over = (*lasting[:at], replace(lasting[at], until_ns=at + 1), *lasting[at + 1 :])
+        assert connection_stats.add_gap(over, new) == (*lasting[:at], *lasting[at + 1 :], new)
+
+
+def test_pong_gives_round_trip_and_clock_offset() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.text("node1", PING_FRAME, Kind.SENT)
+    scene.now_ns += 4_000_000
+    stamp = format_timestamp(scene.now_ns - 2_000_000 + 7_000_000)
+    scene.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
+    assert scene.observer("node1").rtt_ns == 4_000_000
+    assert scene.observer("node1").clock_offset_ns == 5_000_000  # half of the round trip can explain the rest
+    scene.now_ns += NS  # a pong without a ping
+    scene.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
+    assert scene.observer("node1").rtt_ns == 4_000_000
+
+
+def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.text("node1", PING_FRAME, Kind.SENT)
+    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.live("node1")
+    scene.frame("node1", "pong", None)
+    assert scene.observer("node1").rtt_ns is None
+
+
+def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.text("node1", PING_FRAME, Kind.SENT)
+    scene.text("node1", '{"type":"pong","timestamp":"noon"}')
+    assert (scene.observer("node1").rtt_ns, scene.observer("node1").clock_offset_ns) == (0, None)
+
+
+def test_message_rate_covers_the_last_ten_seconds() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.wait(1)
+    for _ in range(20):
+        scene.frame("node1", "custom_metrics", {})
+        scene.frame("node1", "custom_metrics", {})
+        scene.wait(1)
+        assert scene.observer("node1").rate_hz == 2.0  # from the first second
+    observer = scene.observer("node1")
+    assert observer.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0
+    assert observer.topics[Topic.STATUS].rate_hz == 0.0
+    scene.wait(5)
+    assert scene.observer("node1").rate_hz == 1.0
+    scene.wait(6)
+    observer = scene.observer("node1")
+    assert (observer.rate_hz, observer.topics[Topic.CUSTOM_METRICS].rate_hz) == (0.0, 0.0)
+    scene.wait(1)
+    assert scene.observer("node1") is observer
+    scene.wait(100)
+    scene.frame("node1", "custom_metrics", {})
+    scene.wait(1)
+    assert scene.observer("node1").rate_hz == 0.1
+
+
+def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
+    scene = Scene()
+    scene.live("node1")
+    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    scene.status("node1")
+    assert scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
+    off = scene.observer("node1").topics[Topic.STATUS]
+    assert (off.requested, off.is_confirmed, off.requested_ns) == (False, False, scene.now_ns)
+    scene.wait(9)
+    scene.status("node1")
+    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    scene.wait(9)
+    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    scene.wait(1)
+    assert scene.observer("node1").topics[Topic.STATUS].is_confirmed
+
+
+def test_unchanged_subscription_keeps_topics_confirmed() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.status("node1")
+    before = scene.observer("node1").topics[Topic.STATUS]
+    scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
+    assert scene.observer("node1").topics[Topic.STATUS] is before
+
+
+def test_unsubscribe_turns_all_topics_off() -> None:
+    scene = three_live()
+    scene.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT)
+    assert {gap.topic for gap in scene.state.off_spans} == set(Topic)
+    assert not any(topic.requested for topic in scene.observer("node1").topics.values())
+
+
+def test_disconnecting_begins_a_gap() -> None:
+    scene = three_live()
+    scene.phase("node1", Phase.CLOSED, Cause.ASKED)
+    (gap,) = scene.state.gaps
+    assert (gap.observer, gap.cause, gap.since_ns, gap.until_ns) == ("node1", "disconnected", scene.now_ns, None)
+
+
+def test_topics_turned_on_together_each_end_their_gap() -> None:
+    scene = three_live()
+    scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}), Kind.SENT)
+    scene.wait(1)
+    events = scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
+    ended = [event.body.topic for event in events if isinstance(event.body, Gap)]
+    assert ended == [Topic.LATENCY, Topic.UPTIME]
+
+
+def test_missing_message_is_a_gap_of_unknown_size() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
+    scene.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=5)
+    since_ns = scene.now_ns
+    scene.wait(1)
+    message, gap = scene.frame("node1", "custom_metrics", {}, boot="a", seq=20, prev=14)
+    assert message.type == "custom_metrics"
+    assert gap.body == Gap("node1", "lost", since_ns, scene.now_ns)
+    assert (gap.is_derived, gap.timestamp) == (True, "")
+    assert scene.state.gaps == (gap.body,)
+    assert scene.observer("node1").lost == 1
+
+
+@pytest.mark.parametrize("sent", [PING_FRAME, subscribe_frame(ALL_TOPICS)])
+def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
+    scene.text("node1", sent, Kind.SENT)
+    scene.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=7)
+    assert scene.observer("node1").lost == 1
+
+
+def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
+    scene = Scene()
+    scene.live("node1")
+    scene.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
+    scene.frame("node1", "custom_metrics", {}, boot="b", seq=2, prev=1)
+    scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
+    scene.live("node1")
+    scene.frame("node1", "custom_metrics", {}, boot="b", seq=90, prev=80)
+    assert scene.observer("node1").lost == 0
+    assert [gap.cause for gap in scene.state.gaps] == ["disconnected"]
+
+
+def test_lost_connection_is_a_gap_and_an_event_when_it_ends() -> None:
+    scene = three_live()
+    scene.wait(1)
+    (lost,) = scene.phase("node2", Phase.BACKOFF, Cause.SERVER_CLOSED, 1)
+    assert lost.type == "connection_lost"
+    assert lost.body == ConnectionEvent(Phase.BACKOFF, Cause.SERVER_CLOSED, "", 1, None)
+    since_ns = scene.now_ns
+    assert scene.state.gaps == (Gap("node2", "disconnected", since_ns),)
+    assert scene.node("node2").is_stale
+    scene.wait(4)
+    events = scene.live("node2")
+    assert types(events) == ["connection", "connection", "gap"]
+    assert scene.state.gaps == (Gap("node2", "disconnected", since_ns, scene.now_ns),)
+
+
+def test_gap_after_a_timeout_begins_with_the_last_message() -> None:
+    scene = three_live()
+    last_ns = scene.now_ns
+    scene.wait(30)
+    scene.phase("node2", Phase.BACKOFF, Cause.SILENT)
+    assert scene.state.gaps[-1].since_ns == last_ns
+
+
+def test_first_connection_is_not_a_gap() -> None:
+    scene = Scene()
+    scene.phase("node1", Phase.BACKOFF, Cause.REFUSED)
+    scene.live("node1")
+    assert scene.state.gaps == ()
+
+
+def test_connection_state_keeps_its_login_path() -> None:
+    scene = Scene()
+    first = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 3, 7 * NS, 8 * NS, "/login")
+    again = ConnectionChange(Phase.BACKOFF, Cause.REFUSED, "no", 4, 9 * NS)
+    since_ns = scene.now_ns
+    for change in (first, again):
+        (event,) = scene.see(connection_observation("node1", 1, scene.now_ns, change))
+        assert event.body == ConnectionEvent(change.phase, change.cause, "no", change.attempt, change.retry_at_ns)
+        reported = scene.observer("node1")
+        assert (reported.phase, reported.cause, reported.detail, reported.attempt) == (
+            Phase.BACKOFF,
+            Cause.REFUSED,
+            "no",
+            change.attempt,
+        )
+        assert (reported.retry_at_ns, reported.token_expires_at_ns) == (change.retry_at_ns, change.token_expires_at_ns)
+        assert (reported.login_path, reported.since_ns) == ("/login", since_ns)
+        scene.now_ns += NS
+
+
+def test_connection_belongs_to_the_node_in_its_name_until_the_first_status() -> None:
+    scene = Scene()
+    reported = [scene.live("node1")[0]]
+    scene.status("node1", "Leader")
+    reported += [scene.live(observer)[0] for observer in ("node3", "gateway")]
+    assert [(event.node, event.timestamp) for event in reported] == [("", ""), ("node3", ""), ("", "")]
+
+
+def test_connection_after_polling_makes_nothing_stale() -> None:
+    scene = Scene()
+    scene.phase("node1", Phase.POLLING, Cause.SOCKET_BLOCKED)
+    scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 3, 5, THREE))
+    scene.phase("node1", Phase.LIVE)
+    assert not scene.node("node1").is_stale
+
+
+def test_connection_events_only_for_changes() -> None:
+    scene = Scene()
+    assert types(scene.phase("node1", Phase.CONNECTING)) == ["connection"]
+    assert scene.phase("node1", Phase.CONNECTING) == ()
+    assert types(scene.phase("node1", Phase.BACKOFF, Cause.TIMEOUT, 1)) == ["connection"]
+    assert types(scene.phase("node1", Phase.REJECTED, Cause.NOT_ADMIN)) == ["connection_rejected"]
+
+
+def test_two_missing_statuses_are_a_status_timeout() -> None:
+    scene = three_live()
+    scene.wait(5)
+    scene.beat()
+    since_ns = scene.now_ns
+    assert scene.wait(11) == ()
+    for node in ("node1", "node3"):
+        scene.status(node, "Leader" if node == "node1" else "Follower")
+    (silent,) = scene.wait(1)
+    assert (silent.type, silent.node, silent.timestamp) == ("status_timeout", "node2", "")
+    assert silent.body == NodeReach("node2", "no status for 12\xa0s", since_ns)
+    assert [reported.kind for reported in silent.evidence] == [Kind.FRAME, Kind.TICK]
+    assert scene.observer("node2").is_stale
+    assert scene.node("node2").is_stale
+    assert not scene.node("node1").is_stale
+    assert scene.wait(5) == ()
+    (_, received) = scene.status("node2")
+    assert (received.type, received.after_ns) == ("status_resumed", since_ns)
+    assert received.body == NodeReach("node2", "a status arrived", since_ns)
+    assert not scene.node("node2").is_stale
+
+
+def test_no_status_timeout_without_a_subscription() -> None:
+    scene = three_live()
+    for node in ("node1", "node2", "node3"):
+        scene.text(node, subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
+    assert scene.wait(20) == ()
+    assert scene.observer("node2").is_stale
+
+
+def test_token_refresh_is_not_an_event() -> None:
+    scene = three_live()
+    text = '{"phase":"live","token_expires_at_ns":5}'
+    assert scene.text("node1", text, Kind.CONNECTION) == ()
+    assert scene.observer("node1").token_expires_at_ns == 5
+
+
+def test_invalid_connection_change_is_ignored() -> None:
+    scene = three_live()
+    before = scene.state
+    for kind in (Kind.CONNECTION, Kind.SENT, Kind.REST):
+        scene.now_ns += NS
+        assert scene.text("node1", "{", kind, "GET /nowhere") == ()
+        assert scene.state.now_ns == scene.now_ns
+    assert scene.observer("node1").report is before.observers["node1"].report
+    assert scene.observer("node1").phase is Phase.LIVE

@@ -1,0 +1,26 @@
+"""Two leaders at once."""
+
+from helios_desktop.core.model.health import Health
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_two_leaders_of_one_term() -> None:
+    cluster = PolledCluster()
+    cluster.change("c", leader="c")
+    cluster.run(3)
+    assert (cluster.state.health.level, cluster.found[0]) == (Health.CRITICAL, ("split_brain", "ac"))
+
+
+def test_forced_cluster_beside_the_old_one_is_a_split_brain_and_not_different_data() -> None:
+    cluster = PolledCluster()
+    cluster.change("c", leader="c", term=3, listed="c", cut="ab", missing_revisions=4)
+    cluster.run(12)
+    assert cluster.story == [("split_brain", "ac", False)]
+
+
+def test_old_leader_that_missed_its_removal_is_no_split_brain() -> None:
+    cluster = PolledCluster()
+    cluster.change("a", commits=False, syncs=0, sends=False)
+    cluster.change("bc", leader="b", term=3, listed="bc")
+    cluster.run(15)
+    assert "split_brain" not in [one.cause for one in cluster.incidents]

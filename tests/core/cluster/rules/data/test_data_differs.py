@@ -1,0 +1,43 @@
+"""Different revisions at the same applied index, and the alarm. Hashes are tested with the data comparison."""
+
+import pytest
+
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.core.cluster.polled import PolledCluster
+
+
+@pytest.mark.parametrize("missing", [1, -1])
+def test_member_with_another_revision_than_the_majority_is_named(missing: int) -> None:
+    cluster = PolledCluster()
+    cluster.change("c", missing_revisions=missing)
+    cluster.run(4)
+    assert (cluster.state.health.level, cluster.found) == (Health.CRITICAL, [("data_differs", "c")])
+    cluster.change("c", missing_revisions=0)
+    cluster.run(20)
+    assert cluster.story == [("data_differs", "c", True)]
+
+
+def test_revision_that_was_read_too_early_is_no_difference() -> None:
+    cluster = PolledCluster()
+    for missing in (1, 1, 0) * 4:
+        cluster.change("c", missing_revisions=missing)
+        cluster.run(1)
+    assert cluster.story == []
+
+
+def test_difference_is_not_over_because_the_member_is_gone() -> None:
+    cluster = PolledCluster()
+    cluster.change("c", missing_revisions=1)
+    cluster.run(4)
+    cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(30)
+    assert cluster.story[0] == ("data_differs", "c", False)
+
+
+def test_alarm_blames_no_member() -> None:
+    cluster = PolledCluster()
+    cluster.change("abc", errors=("memberID:2 alarm:CORRUPT ",))
+    cluster.run(3)
+    assert cluster.state.health.headline == "Data differs between members"
+    assert [(one.nodes, one.detail) for one in cluster.incidents] == [((), "alarm for b")]

@@ -1,0 +1,17 @@
+"""A learner that can be promoted."""
+
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health
+from tests.core.cluster.polled import PolledCluster
+
+
+def test_learner_that_has_caught_up_is_a_note_after_a_minute() -> None:
+    cluster = PolledCluster(2, calm_s=0)
+    cluster.change("b", is_learner=True)
+    cluster.run(50)
+    assert cluster.story == []
+    cluster.run(20)
+    assert [(one.text(), one.severity) for one in cluster.incidents] == [
+        ("b has caught up, and can be promoted", Severity.NOTICE)
+    ]
+    assert cluster.state.health.level is Health.HEALTHY

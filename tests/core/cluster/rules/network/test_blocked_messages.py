@@ -1,0 +1,19 @@
+"""Heartbeats arrive, but entries do not."""
+
+import pytest
+
+from tests.core.cluster.polled import PolledCluster
+
+
+@pytest.mark.parametrize(("followers", "named"), [("b", "b"), ("bc", "abc")])
+def test_followers_that_get_no_entries_are_named_and_the_leader_if_all_do(followers: str, named: str) -> None:
+    cluster = PolledCluster()
+    cluster.change(followers, syncs=0, commits=False)
+    if followers == "bc":
+        cluster.change("a", commits=False, pending=4)
+    cluster.run(8)
+    assert cluster.found == [("blocked_messages", named)]
+    assert cluster.incidents[0].is_probable
+    cluster.change("abc", syncs=10, commits=True, pending=0)
+    cluster.run(32)
+    assert cluster.story == [("blocked_messages", named, True)]

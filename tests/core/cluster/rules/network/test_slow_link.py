@@ -1,0 +1,74 @@
+"""Long round trips, as the members publish them: a moving average every 30 s."""
+
+import pytest
+
+from helios_desktop.core.model.health import Health
+from tests.core.cluster.polled import PolledCluster
+
+
+def publishing(names: str, *values_ms: float) -> PolledCluster:
+    cluster = PolledCluster(calm_s=2)
+    for ms in values_ms:
+        cluster.change(names, round_trip_ms=ms)
+        cluster.run(30)
+    return cluster
+
+
+def test_link_that_became_slow_is_named_by_its_two_ends() -> None:
+    cluster = publishing("ab", 1, 1.1, 180, 240)
+    assert cluster.state.health.headline == "The network between a and b is slow (round trips of 240\xa0ms)"
+    cluster.change("ab", round_trip_ms=80)
+    cluster.run(57)
+    assert cluster.story == [("slow_link", "ab", True)]
+
+
+def test_slow_link_between_followers_is_a_note() -> None:
+    cluster = publishing("bc", 600, 610)
+    assert (cluster.found, cluster.state.health.level) == ([("slow_link", "bc")], Health.HEALTHY)
+
+
+def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link() -> None:
+    cluster = publishing("abc", 25, 130, 175, 190)
+    assert (cluster.story, cluster.state.health.level) == ([("distant_members", "", False)], Health.HEALTHY)
+
+
+@pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])
+def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster(calm_s: int, is_over: bool) -> None:
+    cluster = PolledCluster(calm_s=calm_s)
+    cluster.change("abc", pending=1)
+    cluster.run(10)
+    cluster.change("abc", round_trip_ms=300)
+    cluster.run(52)
+    assert cluster.story == [("slow_network", "abc", is_over)]
+
+
+def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> None:
+    cluster = publishing("abc", 300)
+    cluster.change("abc", pending=3)
+    cluster.run(10)
+    cluster.change("abc", pending=1)
+    cluster.run(30)
+    assert cluster.story == [("slow_network", "abc", True)]
+
+
+@pytest.mark.parametrize(
+    ("names", "values_ms"),
+    [
+        pytest.param("ab", (1, 900, 310, 105), id="one late probe fades"),
+        pytest.param("ab", (1, 900, 900, 900), id="a cut link repeats its last value"),
+        pytest.param("a", (1, 600, 610, 620), id="only one end measures it"),
+    ],
+)
+def test_what_only_looks_like_a_slow_link(names: str, values_ms: tuple[float, ...]) -> None:
+    assert publishing(names, *values_ms).story == []
+
+
+def test_average_that_is_still_high_does_not_prolong_a_broken_link() -> None:
+    cluster = publishing("ab", 1, 1.1, 180, 240)
+    cluster.change("b", cut="c")
+    cluster.run(8)
+    cluster.change("b", cut="")
+    cluster.change("ab", round_trip_ms=80)
+    repaired_ns = cluster.now_ns
+    cluster.run(60)
+    assert cluster.incidents[0].until_ns == pytest.approx(repaired_ns, abs=6e9)

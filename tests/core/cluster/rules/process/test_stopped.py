@@ -1,0 +1,44 @@
+"""Members that refuse connections, do not respond, or cannot be reached at all."""
+
+import pytest
+
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.observation import Cause, Phase
+from tests.core.cluster.polled import PolledCluster
+
+
+@pytest.mark.parametrize(
+    ("failure", "cause"),
+    [(Cause.REFUSED, "probably stopped"), (Cause.NO_RESPONSE, "probably frozen"), (Cause.TIMEOUT, "unreachable")],
+)
+def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str) -> None:
+    cluster = PolledCluster()
+    cluster.connect("c", Phase.BACKOFF, failure)
+    cluster.run(15)
+    assert [(one.cause_text, one.nodes) for one in cluster.incidents] == [(cause, ("c",))]
+
+
+def test_member_that_is_back_without_a_restart_was_probably_partitioned() -> None:
+    cluster = PolledCluster()
+    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(15)
+    cluster.connect("c")
+    cluster.run(15)
+    assert [one.cause_text for one in cluster.incidents] == ["probably partitioned"]
+
+
+def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
+    cluster = PolledCluster()
+    for name in "abc":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+    cluster.run(5)
+    assert cluster.state.health.level is Health.CRITICAL
+    assert cluster.state.health.headline == "a, b and c are probably stopped"
+
+
+def test_stop_does_not_count_the_vote_of_a_member_that_is_lost_later() -> None:
+    cluster = PolledCluster()
+    for name in "cb":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+        cluster.run(20)
+    assert [(one.nodes, one.votes and one.votes.left) for one in cluster.incidents] == [(("c",), 2), (("b",), 1)]

@@ -1,0 +1,21 @@
+"""The alarm for lack of space."""
+
+import pytest
+
+from helios_desktop.core.model.health import Health, Writes
+from tests.core.cluster.polled import QUOTA, PolledCluster
+
+
+@pytest.mark.parametrize(("size", "detail"), [(QUOTA, "full database"), (1_000_000, "space alarm")])
+def test_alarm_is_critical_until_it_is_disarmed_but_a_small_database_is_not_full(size: int, detail: str) -> None:
+    cluster = PolledCluster()
+    cluster.change("abc", errors=("memberID:2 alarm:NOSPACE ",), size=size)
+    cluster.run(6)
+    health = cluster.state.health
+    assert (health.level, health.writes) == (Health.CRITICAL, Writes.STOPPED)
+    assert health.headline == f"Writes are refused ({detail})"
+    assert ("full" in health.text) == (size == QUOTA)
+    cluster.change("abc", errors=(), size=1_000_000)
+    cluster.run(20)
+    assert cluster.state.health.level is Health.HEALTHY
+    assert cluster.story == [("no_space", "", True)]

@@ -1,0 +1,43 @@
+"""When sessions retry what they were rejected for, if there is no user."""
+
+import pytest
+
+from helios_desktop.core.model.observation import Cause, ConnectionChange, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.net.retry import UnattendedRetries, needs_user
+
+LOGINS = {Cause.BAD_CREDENTIALS, Cause.SSH_DENIED, Cause.SSH_HOST_KEY, Cause.SSH_UNUSABLE, Cause.SUDO}
+REJECTIONS = {cause for cause in Cause if needs_user(cause, has_worked=False)}
+
+
+def attempts_of(cause: Cause, seconds: int, fixed_s: int | None = None) -> list[tuple[int, str]]:
+    """Return when the members a, b and c retry. Each attempt before `fixed_s` fails."""
+    retries, attempts = UnattendedRetries(), []
+    rejected = ConnectionChange(Phase.REJECTED, cause)
+    for name in "abc":
+        retries.on_change(name, rejected, 0)
+    for now_s in range(seconds):
+        for name in retries.take_due(now_s * NS):
+            attempts.append((now_s, name))
+            is_fixed = fixed_s is not None and now_s >= fixed_s
+            retries.on_change(name, ConnectionChange(Phase.CONNECTING, Cause.ASKED), now_s * NS)
+            retries.on_change(name, ConnectionChange(Phase.LIVE) if is_fixed else rejected, now_s * NS)
+    return attempts
+
+
+@pytest.mark.parametrize("cause", sorted(REJECTIONS - LOGINS - {Cause.SSH_CANCELLED}))
+def test_each_member_retries_a_rejection_within_30_s(cause: Cause) -> None:
+    assert [at_s for at_s, name in attempts_of(cause, 100) if name == "b"] == [2, 6, 14, 30, 60, 90]
+
+
+@pytest.mark.parametrize("cause", sorted(LOGINS))
+def test_refused_logins_take_turns_after_minutes(cause: Cause) -> None:
+    assert attempts_of(cause, 2_200) == [(60, "a"), (180, "b"), (420, "c"), (900, "a"), (1_500, "b"), (2_100, "c")]
+
+
+def test_other_members_follow_a_login_that_works() -> None:
+    assert attempts_of(Cause.SSH_DENIED, 2_000, fixed_s=100) == [(60, "a"), (180, "b"), (181, "c"), (181, "a")]
+
+
+def test_declined_question_is_not_asked_again() -> None:
+    assert not attempts_of(Cause.SSH_CANCELLED, 2_000)

@@ -1,0 +1,85 @@
+"""The files for TLS, and their renewal."""
+
+import os
+import sys
+from pathlib import Path
+
+import pytest
+import trustme
+
+from helios_desktop.core.config.cluster_config import check_tls_files
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.tls import HTTP_2, Tls, TrustError
+
+ENCRYPTED = Address("https", "raft.example.com", 8443)
+PLAIN = Address("http", "localhost", 8080)
+
+
+def test_certificates_of_the_ca_file_replace_the_systems(tmp_path: Path) -> None:
+    authority = tmp_path / "ca.pem"
+    trustme.CA().cert_pem.write_to_path(str(authority))
+    context = Tls(str(authority)).context()
+    assert len(context.get_ca_certs()) == 1
+    assert context.check_hostname
+
+
+def test_files_are_read_only_if_a_server_uses_tls(tmp_path: Path) -> None:
+    tls = Tls(str(tmp_path / "absent.pem"))
+    check_tls_files([PLAIN], tls)
+    with pytest.raises(TrustError):
+        check_tls_files([PLAIN, ENCRYPTED], tls)
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        (None, "Cannot read {path}: No such file or directory"),
+        ("", "{path} contains no certificates"),
+        ("no certificate", "{path} contains no certificates"),
+        ("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n", "{path} contains no certificates"),
+    ],
+)
+def test_invalid_ca_file_is_reported_with_its_path(tmp_path: Path, content: str | None, message: str) -> None:
+    path = tmp_path / "ca.pem"
+    if content is not None:
+        path.write_text(content)
+    with pytest.raises(TrustError) as caught:
+        Tls(str(path)).context()
+    assert str(caught.value).startswith(message.format(path=path))
+
+
+def test_folder_is_not_a_ca_file(tmp_path: Path) -> None:
+    with pytest.raises(TrustError) as caught:
+        Tls(str(tmp_path)).context()
+    assert str(tmp_path) in str(caught.value)
+
+
+def test_invalid_path_of_a_ca_file_is_reported() -> None:
+    with pytest.raises(TrustError):
+        Tls("ca\0.pem").context()
+
+
+def test_earlier_certificate_stays_in_use_until_both_files_are_renewed(tmp_path: Path) -> None:
+    authority, certificate, key = trustme.CA(), tmp_path / "client.crt", tmp_path / "client.key"
+    old, new = authority.issue_cert("old"), authority.issue_cert("new")
+    tls = Tls("", str(certificate), str(key))
+    old.cert_chain_pems[0].write_to_path(certificate)
+    with pytest.raises(TrustError, match=r"Cannot read \S*client.key: No such file"):
+        tls.context()
+    old.private_key_pem.write_to_path(key)
+    first = tls.context()
+    assert tls.context() is first
+    new.cert_chain_pems[0].write_to_path(certificate)
+    assert tls.context() is first
+    new.private_key_pem.write_to_path(key)
+    assert tls.context() is not first
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="needs files in memory")
+def test_pipe_can_be_used_for_several_protocols() -> None:
+    reading, writing = os.pipe()
+    os.write(writing, trustme.CA().cert_pem.bytes())
+    os.close(writing)
+    with os.fdopen(reading, "rb"):
+        tls = Tls(f"/dev/fd/{reading}")
+        assert len(tls.context().get_ca_certs()) == len(tls.context(HTTP_2).get_ca_certs()) == 1

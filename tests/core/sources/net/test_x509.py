@@ -1,0 +1,30 @@
+"""Certificates are read without trusting them."""
+
+import ssl
+from datetime import UTC, datetime
+
+import trustme
+from hypothesis import given
+from hypothesis import strategies as st
+
+from helios_desktop.core.sources.net.x509 import X509, read_der, read_pem
+
+FROM, UNTIL = datetime(1999, 1, 2, tzinfo=UTC), datetime(2060, 3, 4, tzinfo=UTC)
+"""DER has one form for the years before 2050, and another for the later ones."""
+ISSUED = trustme.CA(organization_name="Ours").issue_cert(
+    "one.example", "::1", "ada@example.com", common_name="one\n\x1b[2J", not_before=FROM, not_after=UNTIL
+)
+DER = ssl.PEM_cert_to_DER_cert(ISSUED.cert_chain_pems[0].bytes().decode())
+
+
+def test_certificate_is_found_after_its_key_and_its_names_are_printable() -> None:
+    assert read_pem(ISSUED.private_key_and_cert_chain_pem.bytes()) == X509(
+        "one [2J", "Ours", int(FROM.timestamp()), int(UNTIL.timestamp()), ("one.example", "::1"), is_for_clients=True
+    )
+    assert read_pem(ISSUED.private_key_pem.bytes()) is None
+
+
+@given(st.integers(0, len(DER)), st.binary(max_size=4), st.integers(0, 8))
+def test_damaged_certificate_raises_no_error(position: int, inserted: bytes, removed: int) -> None:
+    found = read_der(DER[:position] + inserted + DER[position + removed :])
+    assert found is None or "".join((found.subject, found.issuer, *found.hosts)).isprintable()

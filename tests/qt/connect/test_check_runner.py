@@ -1,0 +1,228 @@
+"""The test in the Connect dialog: what it shows, and when Connect closes the dialog."""
+
+import asyncio
+from collections.abc import AsyncIterator, Callable
+
+import pytest
+from PySide6.QtGui import QGuiApplication
+from PySide6.QtWidgets import QApplication, QWidget
+from shiboken6 import isValid
+
+from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.monitor.cluster_check import ClusterCheck
+from helios_desktop.core.sources.check_results import CheckStep
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.connect.check_runner import RunCheck
+from helios_desktop.qt.connect.choices import SSH
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_gateway.demo.embedded_gateway import embedded_gateway
+from tests.qt.connect.checks import add_results
+from tests.qt.recordings import Until
+from tests.qt.scene import FakeHost
+from tests.tools.go_gateway.gateway import RealGateway
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+
+
+class Bench:
+    """A dialog whose tests get their results from `answer`, and run until `end`."""
+
+    def __init__(self, host: FakeHost, *, run_check: RunCheck | None = None, known: SavedCluster | None = None) -> None:
+        self.host = host
+        self.failures: list[BaseException] = []
+        self.tasks = Tasks(self.failures.append)
+        self.window = QWidget()
+        self.dialog = ConnectDialog(
+            host.saved_clusters,
+            self.window,
+            self.tasks,
+            known=known,
+            only_saves=known is not None,
+            run_check=run_check or self._run,
+        )
+        self.form, self.test = self.dialog.form, self.dialog.test
+        self.started = self.ended = 0
+        self._end = asyncio.Event()
+        self.dialog.show()
+
+    def fill(self, addresses: str = "localhost:8080", login: tuple[str, str] = ("ops", "s3cret")) -> None:
+        """Type all that a test needs."""
+        self.form.address.setText(addresses)
+        self.form.username.setText(login[0])
+        self.form.password.setText(login[1])
+
+    def answer(self, server: int, step: CheckStep | None = None, cause: Cause = Cause.NONE, detail: str = "") -> None:
+        """Give the results of a server."""
+        assert self.test.check is not None
+        add_results(self.test.check, self.test.check.config.addresses[server], step, cause, detail)
+
+    async def end(self, until: Until) -> None:
+        """Let the test end."""
+        self._end.set()
+        await until(lambda: not self.test.is_running)
+        self._end.clear()
+
+    async def close(self) -> None:
+        """Clean up, whatever state the test left."""
+        if isValid(self.dialog):
+            self.dialog.close()
+        await self.tasks.close()
+        self.window.deleteLater()
+
+    async def _run(self, _check: ClusterCheck) -> None:
+        self.started += 1
+        try:
+            await self._end.wait()
+        finally:
+            self.ended += 1
+
+
+@pytest.fixture
+async def bench(qapp: QApplication, host: FakeHost) -> AsyncIterator[Bench]:
+    made = Bench(host)
+    yield made
+    await made.close()
+    assert made.failures == []
+
+
+async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_repeat_it(
+    bench: Bench, until: Until
+) -> None:
+    assert (bench.test.verdict.title.text(), len(bench.test.summary.steps)) == ("Not tested yet", 0)
+    bench.fill()
+    bench.test.button.click()
+    assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Testing…", "Cancel test")
+    bench.answer(0)
+    await bench.end(until)
+    bench.form.name.setText("prod")
+    assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Ready to connect", "Test again")
+    assert bench.host.saved_clusters.list() == ()
+    bench.dialog.accept()
+    assert (bench.dialog.isVisible(), bench.started, len(bench.host.saved_clusters.list())) == (False, 1, 1)
+
+
+async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(bench: Bench) -> None:
+    bench.fill("localhost:1 localhost:2")
+    bench.dialog.accept()
+    bench.answer(0)
+    assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect now")
+    bench.answer(1, CheckStep.ADDRESS, Cause.REFUSED)
+    assert bench.dialog.answer is not None
+
+
+async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(bench: Bench, until: Until) -> None:
+    bench.fill()
+    bench.form.name.setText("prod")
+    bench.dialog.accept()
+    bench.answer(0, CheckStep.CREDENTIALS, Cause.BAD_CREDENTIALS)
+    await bench.end(until)
+    assert bench.test.verdict.title.text() == "Login failed"
+    assert bench.dialog.focusWidget() is bench.form.password
+    bench.test.copy.click()
+    assert "Credentials: failed. Login failed" in QGuiApplication.clipboard().text()
+    bench.dialog.accept()
+    assert "just refused" in bench.form.rows["password"].note.text()
+    assert (bench.dialog.isVisible(), bench.test.is_running, bench.host.saved_clusters.list()) == (True, False, ())
+    bench.form.password.setText("right")
+    bench.dialog.accept()
+    bench.answer(0)
+    assert bench.dialog.answer is not None
+
+
+async def test_a_cluster_in_an_outage_can_be_opened(bench: Bench, until: Until) -> None:
+    bench.fill("localhost:2379", ("", ""))
+    bench.dialog.accept()
+    bench.answer(0, CheckStep.ADDRESS, Cause.REFUSED)
+    await bench.end(until)
+    assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect anyway")
+    bench.dialog.accept()
+    assert bench.dialog.answer is not None
+
+
+async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Bench, until: Until) -> None:
+    bench.fill("https://10.0.0.1:2379", ("", ""))
+    bench.dialog.accept()
+    bench.answer(0, CheckStep.CLIENT_CERTIFICATE, Cause.TLS, "the server requires a client certificate")
+    await bench.end(until)
+    assert (bench.dialog.accept_button.text(), bench.dialog.focusWidget()) == ("Connect", bench.form.cert_file)
+    bench.test.use_ssh.click()
+    assert (bench.form.choice, bench.form.address.text()) == (SSH, "10.0.0.1")
+
+
+@pytest.mark.parametrize(
+    "act",
+    [
+        lambda bench: bench.form.address.setText("localhost:8081"),
+        lambda bench: bench.form.password.setText("x"),
+        lambda bench: bench.form.ca_file.setText("x"),
+        lambda bench: bench.form.choose(SSH),
+        lambda bench: bench.test.button.click(),
+        lambda bench: bench.dialog.reject(),
+    ],
+)
+async def test_a_change_or_cancel_ends_the_test_and_a_late_result_does_not_connect(
+    bench: Bench, until: Until, act: Callable[[Bench], None]
+) -> None:
+    bench.fill()
+    bench.dialog.accept()
+    check = bench.test.check
+    assert check is not None
+    await until(lambda: bench.started == 1)
+    act(bench)
+    add_results(check, check.config.address)
+    assert (bench.dialog.answer, bench.test.summary.steps) == (None, ())
+    bench.dialog.deleteLater()
+    await until(lambda: bench.ended == 1 and not isValid(bench.dialog))
+
+
+async def test_a_saved_cluster_is_tested_with_the_secret_that_is_typed(qapp: QApplication, host: FakeHost) -> None:
+    bench = Bench(host, known=SavedCluster(id="p1", name="prod", addresses=("localhost:8080",), username="ops"))
+    bench.test.button.click()
+    assert "enter the password or a token" in bench.form.rows["password"].note.text()
+    bench.form.password.setText("s3cret")
+    bench.test.button.click()
+    assert bench.test.is_running
+    await bench.close()
+
+
+async def test_an_internal_error_ends_the_test_and_is_reported(
+    qapp: QApplication, host: FakeHost, until: Until
+) -> None:
+    async def fail(_check: ClusterCheck) -> None:
+        raise ValueError("a fault of ours")
+
+    bench = Bench(host, run_check=fail)
+    bench.fill()
+    bench.dialog.accept()
+    await until(lambda: [str(failure) for failure in bench.failures] == ["a fault of ours"])
+    assert bench.test.verdict.title.text() == "The test did not finish"
+    await bench.close()
+
+
+async def test_a_real_gateway_is_ready_and_shows_its_members(
+    qapp: QApplication, host: FakeHost, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.monitor.cluster_check._is_complete", lambda state: state.health.members)
+    async with embedded_gateway(seed=4) as gateway:
+        bench = Bench(host, run_check=ClusterCheck.run)
+        bench.fill(gateway.url, (gateway.username, gateway.password))
+        bench.test.button.click()
+        await until(lambda: not bench.test.is_running)
+        assert bench.test.verdict.title.text() == "Ready to connect"
+        assert sorted(row.name for row in bench.test.summary.members) == ["node1", "node2", "node3"]
+        await bench.close()
+        assert bench.failures == []
+
+
+async def test_closing_the_dialog_during_a_test_does_the_real_gateway_no_harm(
+    qapp: QApplication, host: FakeHost, until: Until
+) -> None:
+    async with RealGateway(first_status_s=0.2) as gateway:  # which fails this test if it would have died of it
+        bench = Bench(host, run_check=ClusterCheck.run)
+        bench.fill(gateway.url, ("admin", "admin123"))
+        bench.test.button.click()
+        await until(lambda: bool(gateway.sockets))
+        await bench.close()
+        await until(lambda: not gateway.sockets)
+        assert bench.failures == []
