@@ -38,6 +38,7 @@ async def nodes() -> AsyncIterator[Nodes]:
         yield Nodes(cluster, gateway)
 
 
+@pytest.mark.slow
 async def test_program_reads_health_and_incidents(nodes: Nodes, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(api, "SETTLE_S", 60.0)
     async with connect(nodes.addresses, username="admin", password="admin123") as cluster:
@@ -93,6 +94,7 @@ async def test_incomplete_login_names_the_parameters(username: str, password: st
             pass
 
 
+@pytest.mark.slow
 async def test_program_of_the_docs_runs(nodes: Nodes, tmp_path: Path) -> None:
     found = re.search(r"```python\n(.*?)```", PAGE.read_text("utf-8"), re.DOTALL)
     assert found is not None

@@ -9,6 +9,8 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
+import pytest
+
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import explain
 
@@ -44,6 +46,7 @@ def test_connection_refused(shell: Shell) -> None:
     assert explain(Cause.REFUSED, "").sentence[:-1] in sentence_of(done, 3)
 
 
+@pytest.mark.slow
 def test_tls_to_a_plain_port(shell: Shell, gateway: str) -> None:
     shell.environment = ADMIN
     done = shell.run("tail", gateway.replace("http:", "https:"), "--user", "admin")
@@ -73,6 +76,7 @@ def test_wrong_path(shell: Shell, gateway: str) -> None:
     assert "address" in sentence_of(shell.run("tail", f"{gateway}/elsewhere", "--user", "admin"), 3)
 
 
+@pytest.mark.slow
 def test_stopped_node_sends_no_status(shell: Shell, own_gateway: str) -> None:
     stop_node(own_gateway, "node1")
     shell.environment = ADMIN
@@ -98,6 +102,7 @@ def test_file_system_without_write_support(shell: Shell) -> None:
     assert "/proc/helios" in sentence_of(done, 1)
 
 
+@pytest.mark.slow
 def test_full_disk_leaves_the_existing_file(shell: Shell, tmp_path: Path) -> None:
     path = tmp_path / "events.jsonl"
     path.write_text("old")
@@ -114,6 +119,7 @@ def test_full_disk_leaves_the_existing_file(shell: Shell, tmp_path: Path) -> Non
     assert [entry.name for entry in tmp_path.iterdir() if entry.is_file()] == ["events.jsonl"]
 
 
+@pytest.mark.slow
 def test_gateway_port_in_use() -> None:
     with socket.socket() as held:
         held.bind(("127.0.0.1", 0))

@@ -11,6 +11,8 @@ import pytest
 
 from helios_desktop.core.sources.check_results import CheckStep, step_name
 
+pytestmark = pytest.mark.slow
+
 Shell = Any  # the class is in conftest, which cannot be imported
 STEPS = [
     "address",

@@ -5,6 +5,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
+
 from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
 from tests.programs import needs_qt
 
@@ -24,6 +26,7 @@ LOG = ".local/state/helios-desktop/helios-desktop.log"
 KILLED = FAILING.replace('raise LookupError("hunter2")', "import ctypes; ctypes.string_at(0)")
 
 
+@pytest.mark.slow
 @needs_qt
 def test_doctor_works_without_qt_and_without_a_display(tmp_path: Path) -> None:
     code, out, err = run(["-c", WITHOUT_QT, "doctor", "--json"], {}, tmp_path)
@@ -37,6 +40,7 @@ def test_missing_qt_package_is_named(tmp_path: Path) -> None:
     assert (code, json.loads(out)["missing"]) == (0, "pyqtgraph")
 
 
+@pytest.mark.slow
 def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tmp_path: Path) -> None:
     code, out, err = run(["-c", FAILING], {}, tmp_path)
     assert (code, out) == (1, "")

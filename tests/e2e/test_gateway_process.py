@@ -18,6 +18,8 @@ import aiohttp
 import pytest
 import trustme
 
+pytestmark = pytest.mark.slow
+
 COMMAND = [sys.executable, "-W", "error", "-m", "helios_gateway"]
 DEADLINE_S = 180.0
 DEMO = {"username": "admin", "password": "admin123"}

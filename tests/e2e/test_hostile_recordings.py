@@ -12,6 +12,8 @@ import pytest
 
 from tests.fixtures.journals import hostile
 
+pytestmark = pytest.mark.slow
+
 MAX_KIB: Final = 400 * 1024
 COMMANDS: Final = ("report --out out", "export --format events --out out", "incidents", "info")
 _ANNOUNCING: Final = """

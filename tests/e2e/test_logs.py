@@ -44,6 +44,7 @@ def test_info_names_the_logs_and_not_the_temporary_file(shell: Shell, logs: list
     assert str(tmp_path / "scratch") not in shown
 
 
+@pytest.mark.slow
 def test_saved_recording_has_the_same_incidents(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     saved = str(tmp_path / "night.helios")
     assert shell.run("trim", str(tmp_path / "cp*.log"), "--out", saved).returncode == 0
@@ -51,6 +52,7 @@ def test_saved_recording_has_the_same_incidents(shell: Shell, logs: list[str], t
     assert "cannot be mixed with logs" in shell.run("incidents", saved, *logs).stderr
 
 
+@pytest.mark.slow
 def test_report_quotes_log_lines_with_file_and_number(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     assert shell.run("report", *logs, "--out", str(tmp_path / "a.html")).returncode == 0
     page = read_page((tmp_path / "a.html").read_text(encoding="utf-8"))
@@ -78,6 +80,7 @@ def test_export_of_logs_leaves_nothing_out(shell: Shell, logs: list[str], tmp_pa
     assert "left out" not in errors
 
 
+@pytest.mark.slow
 def test_standard_input_is_read(logs: list[str], tmp_path: Path) -> None:
     with Path(logs[0]).open("rb") as log:
         command = [sys.executable, "-m", "helios_desktop", "incidents", "-"]

@@ -14,6 +14,8 @@ from typing import Any
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 Shell = Any  # the class is in conftest, which cannot be imported
 DEADLINE_S = 180.0
 

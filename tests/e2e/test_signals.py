@@ -32,6 +32,7 @@ sys.exit(main.main(["info", "a.helios"]))
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("where", ["in_job", "in_thread"])
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 143)])
 def test_one_signal_ends_a_command_that_never_checks_for_it(where: str, number: int, code: int, tmp_path: Path) -> None:

@@ -13,7 +13,7 @@ import pytest
 from tests.e2e.conftest import DEADLINE_S, Shell
 from tests.programs import needs_qt
 
-pytestmark = needs_qt
+pytestmark = [pytest.mark.slow, needs_qt]
 
 PASSED_ON = "Helios Desktop is already running, and opens this in its window.\n"
 

@@ -49,16 +49,19 @@ def test_version_option_loads_no_large_modules() -> None:
     assert loaded == "[]"
 
 
+@pytest.mark.slow
 @needs_qt
 def test_window_and_commands_load_the_http_client_only_when_they_need_it() -> None:
     loaded, _end = run(MODULES)
     assert loaded == "[]"
 
 
+@pytest.mark.slow
 def test_help_loads_no_command_and_no_large_modules() -> None:
     assert run(HELP)[-2] == "[]"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["--help", "--version"])
 def test_closed_pipe_is_not_an_error(option: str) -> None:
     reader, writer = os.pipe()

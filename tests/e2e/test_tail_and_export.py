@@ -9,6 +9,10 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
+import pytest
+
+pytestmark = pytest.mark.slow
+
 Shell = Any  # the class is in conftest, which cannot be imported
 ADMIN = {"HELIOS_PASSWORD": "admin123"}
 NODES = ("node1", "node2", "node3")

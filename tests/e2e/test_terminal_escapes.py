@@ -75,6 +75,7 @@ def observations_in(path: Path) -> int:
         return 0
 
 
+@pytest.mark.slow
 def test_commands_write_no_control_characters_from_clusters(shell: Shell, hostile_gateway: str, tmp_path: Path) -> None:
     shell.environment["HELIOS_TOKEN"] = "token"
     with shell.start("tail", hostile_gateway, "--periodic") as process:

@@ -14,6 +14,8 @@ from pathlib import Path
 
 import pytest
 
+pytestmark = pytest.mark.slow
+
 PATIENCE_S = 60
 OPEN, CLOSE = b"\x1b[?1049h", b"\x1b[?1049l"
 PROGRAM = """

@@ -139,6 +139,7 @@ async def test_embedded_gateway_has_a_random_password_and_leaves_no_task() -> No
     assert asyncio.all_tasks() == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
 async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Signals) -> None:
     process = await asyncio.create_subprocess_exec(
@@ -167,6 +168,7 @@ async def test_command_prints_its_addresses_and_exits_cleanly(number: signal.Sig
     assert (process.returncode, result) == (0, b"")
 
 
+@pytest.mark.slow
 async def test_closed_standard_output_does_not_stop_the_command() -> None:
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
@@ -190,6 +192,7 @@ async def test_closed_standard_output_does_not_stop_the_command() -> None:
     assert (process.returncode, result) == (0, b"")
 
 
+@pytest.mark.slow
 async def test_command_does_not_import_qt() -> None:
     program = """
 import sys

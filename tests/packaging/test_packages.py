@@ -18,6 +18,8 @@ from helios_packaging.__main__ import metainfo
 from tests.cli.command_line import parse
 from tests.programs import missing
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[2]
 LINUX = ROOT / "packaging" / "linux"
 MIME = "{http://www.freedesktop.org/standards/shared-mime-info}"
@@ -43,8 +45,6 @@ from helios_desktop.cli.terminal.app import TerminalView
 from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices
 from tests.cli.terminal.played import PlayedMonitor
-
-pytestmark = pytest.mark.slow
 
 async def use():
     async with TerminalView(Moments(PlayedMonitor()), Choices(), ["漢字"], is_ascii=False).run_test() as pilot:

@@ -81,6 +81,7 @@ def test_lost_display_lets_main_finish_its_cleanup() -> None:
     assert (ended.returncode, ended.stdout, ended.stderr) == (1, "left cleanly\n", "")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("cause", ["os.kill(os.getpid(), signal.SIGTERM)", "QApplication.exit(1)"])
 def test_logout_does_not_interrupt_an_app_that_is_closing(tmp_path: Path, cause: str) -> None:
     # A logout closes the windows, sends SIGTERM, and ends the X server, in any order.

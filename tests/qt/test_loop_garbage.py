@@ -4,6 +4,7 @@ import gc
 import threading
 import weakref
 
+import pytest
 from PySide6.QtCore import QObject
 from PySide6.QtWidgets import QApplication
 
@@ -24,6 +25,7 @@ def allocate(kept: list[list[int]], count: int) -> None:
     kept += [[number] for number in range(count)]
 
 
+@pytest.mark.slow
 async def test_garbage_is_collected_only_in_the_main_thread(qapp: QApplication, until: Until) -> None:
     freed_in: list[int] = []
     with gc_in_this_thread():

@@ -3,6 +3,7 @@
 import dataclasses
 from collections.abc import Mapping
 
+import pytest
 from msgspec.structs import replace
 from textual.geometry import Region
 
@@ -22,6 +23,7 @@ def shown(view: TerminalView) -> str:
     return "\n".join(strip.text for strip in view.query_one(Lines).render_lines(Region(0, 0, *view.size)))
 
 
+@pytest.mark.slow
 async def test_each_key_in_the_bar_has_an_effect() -> None:
     view = view_of(PlayedMonitor(captured("slow_disk_election", 50)))
     async with view.run_test(size=(120, 35)) as pilot:
@@ -43,6 +45,7 @@ async def test_each_key_in_the_bar_has_an_effect() -> None:
     assert view.return_value is StopReason.FINISHED
 
 
+@pytest.mark.slow
 async def test_why_shows_the_selected_incident_also_if_a_newer_one_begins() -> None:
     played = story(400, elections=[20, 200, 380])
     monitor = PlayedMonitor(played[:600])

@@ -1,5 +1,6 @@
 """A condition that lasts becomes one alert, which is resolved once."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
@@ -267,6 +268,7 @@ looks = st.tuples(
 )
 
 
+@pytest.mark.slow
 @examples(40)
 @given(st.lists(looks, max_size=12))
 def test_each_alert_begins_and_ends_once(

@@ -3,6 +3,7 @@
 import random
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -13,6 +14,8 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, latency, peer, real_data, types
 from tests.examples import examples
+
+pytestmark = pytest.mark.slow
 
 HEALTHY = {"reachable": True, "consecutive_errors": 0, "sample_count": 10, "avg_latency_ms": 1.0}
 FAILING = {"reachable": False, "consecutive_errors": 50, "sample_count": 10, "avg_latency_ms": 1.0}

@@ -99,6 +99,7 @@ def known_indices(state: ClusterState) -> dict[tuple[str, FactKind], int]:
     }
 
 
+@pytest.mark.slow
 @given(states(), states(THEN_NS + PASSED_NS))
 @examples(50)
 def test_each_change_is_listed_once_and_unknown_is_never_zero(before: ClusterState, after: ClusterState) -> None:

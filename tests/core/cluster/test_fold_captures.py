@@ -259,6 +259,7 @@ def test_push_completes_a_snapshot_that_was_inferred_from_a_status(captures: Pat
     assert [event.type for event in scene.events].count("snapshot") == 2
 
 
+@pytest.mark.slow
 def test_folding_a_capture_is_deterministic(captures: Path) -> None:
     files = sorted(captures.glob("*.jsonl"))
     assert files

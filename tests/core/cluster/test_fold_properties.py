@@ -5,6 +5,7 @@ import random
 from itertools import pairwise
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -155,6 +156,7 @@ def play(recording: list[Observation]) -> tuple[ClusterState, list[Event]]:
     return state, events
 
 
+@pytest.mark.slow
 @given(recordings())
 def test_fold_never_raises_an_exception(recording: list[Observation]) -> None:
     state, events = play(recording)
@@ -241,6 +243,7 @@ def recording_of_random_faults(seed: int) -> list[Observation]:
     return seen
 
 
+@pytest.mark.slow
 @examples(4)
 @given(st.integers(0, 2**32))
 def test_role_history_matches_the_state_during_random_faults(seed: int) -> None:

@@ -13,6 +13,8 @@ from helios_desktop.core.model.event import Event, LeaderChange
 from helios_desktop.core.model.observation import Kind, Observation
 from tests.core.cluster.scene import Scene, captured
 
+pytestmark = pytest.mark.slow
+
 CAPTURES = Path(__file__).parents[2] / "fixtures" / "captures"
 NAMES = sorted(path.stem for path in CAPTURES.glob("*.jsonl"))
 PUSHED = frozenset({"state_change", "peer_change", "custom_metrics", "snapshot"})

@@ -83,6 +83,7 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
     assert len(commits.all("div", class_="stop")) == 1
 
 
+@pytest.mark.slow
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tests.core.export.reported.CHECKPOINT_EVERY", 100)
     for module in (roles, report_reading):
@@ -146,6 +147,7 @@ def test_lowest_value_is_only_the_lowest_seen_if_data_is_missing(tmp_path: Path)
     assert "lowest seen" in page.text
 
 
+@pytest.mark.slow
 def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> None:
     run = read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}")
     seen = [replace(one, text=re.sub(r'"(n\d)"', r'"\1.eu-west-1.compute.internal"', one.text)) for one in run.product]
@@ -206,6 +208,7 @@ def test_report_without_any_data(stopped: Path, tmp_path: Path, minutes: int | N
     assert page.one("h1").text == "No data"
 
 
+@pytest.mark.slow
 def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     scene = Scene()
     scene.live(*THREE)
@@ -285,6 +288,7 @@ def test_notes_are_listed(tmp_path: Path) -> None:
     ]
 
 
+@pytest.mark.slow
 def test_long_lists_and_messages_are_cut(tmp_path: Path) -> None:
     scene = three_live()
     scene.text("node1", '{"type":"strange","data":"' + "x" * MAX_RAW_LENGTH + '"}')

@@ -5,6 +5,7 @@ import tempfile
 from functools import cache
 from pathlib import Path
 
+import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
@@ -64,6 +65,7 @@ def harmless_shapes() -> set[tuple[str, frozenset[str]]]:
     return shapes(reported("harmless")[0])
 
 
+@pytest.mark.slow
 @examples(8)
 @given(hostile)
 @example(MARKUP[0])

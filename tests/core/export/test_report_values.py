@@ -6,6 +6,8 @@ from datetime import UTC
 from pathlib import Path
 from zoneinfo import ZoneInfo
 
+import pytest
+
 from helios_desktop.core.export.report import write_report
 from helios_desktop.core.model.formatting import Clock
 from helios_desktop.core.model.sentences import names_text
@@ -42,6 +44,7 @@ def peak_bytes(path: Path, observations: int) -> int:
         tracemalloc.stop()
 
 
+@pytest.mark.slow
 def test_memory_use_does_not_grow_with_the_recording(tmp_path: Path) -> None:
     peak_bytes(tmp_path / "first.helios", 200)  # imports modules and loads the template
     many = 100_000 if IS_FUZZING else 5_000

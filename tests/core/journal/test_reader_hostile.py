@@ -135,6 +135,7 @@ def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> N
         list(reader.observations())
 
 
+@pytest.mark.slow(keep_every=5)
 @pytest.mark.parametrize("name", [*hostile.SCHEMAS, *(name for name in hostile.CONTENTS if "inflate" not in name)])
 def test_recovery_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, name: str) -> None:
     {**hostile.SCHEMAS, **hostile.CONTENTS}[name](recording)

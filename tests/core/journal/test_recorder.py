@@ -476,6 +476,7 @@ async def test_status_reports_an_unexpected_error_while_opening(tmp_path: Path) 
         assert live.problem == "internal error"
 
 
+@pytest.mark.slow
 async def test_journal_stays_within_its_size_limit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", 500)
     monkeypatch.setattr("helios_desktop.core.journal.writer_thread.RETENTION_INTERVAL_S", 0.05)

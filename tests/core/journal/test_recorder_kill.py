@@ -86,6 +86,7 @@ def victims() -> Iterator[_Victims]:
             process.stdin.close()
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.skipif(not hasattr(os, "fork"), reason="there is no kill -9 here")
 def test_killed_recorder_loses_at_most_the_last_second(tmp_path: Path) -> None:

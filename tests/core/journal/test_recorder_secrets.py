@@ -116,6 +116,7 @@ def save_all(journal: Path, frames: int) -> None:
             assert sum(one.kind is Kind.FRAME for _seq, one in reader.observations()) == frames
 
 
+@pytest.mark.slow
 async def test_no_secret_of_the_demo_gateway_is_recorded(tmp_path: Path, secrets: list[str]) -> None:
     journal = tmp_path / "demo.journal"
     async with embedded_gateway(seed=11, speed=20, has_random_faults=True) as gateway:
@@ -132,6 +133,7 @@ async def test_no_secret_of_the_demo_gateway_is_recorded(tmp_path: Path, secrets
     assert len(files_with_any(tmp_path, ["login_path"])) >= 2
 
 
+@pytest.mark.slow
 async def test_no_secret_of_captured_sessions_is_recorded(tmp_path: Path, secrets: list[str]) -> None:
     journal = tmp_path / "real.journal"
     async with AsyncExitStack() as running:

@@ -124,6 +124,7 @@ FILTERS = st.builds(
 )
 
 
+@pytest.mark.slow
 @examples(40)
 @given(events=EVENTS, chosen=st.lists(FILTERS, min_size=1, max_size=4), limit=st.integers(1, 7), data=st.data())
 def test_search_equals_filtering_in_memory(

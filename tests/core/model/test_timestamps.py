@@ -65,6 +65,7 @@ def test_unix_seconds_are_converted(unix_s: int | None, at_ns: int | None) -> No
     assert parse_unix(unix_s) == at_ns
 
 
+@pytest.mark.slow
 @given(st.text(alphabet="0123456789-:.,TtZz+ ", max_size=40) | st.text(max_size=40))
 def test_parser_never_raises_an_exception(text: str) -> None:
     read = parse_timestamp(text)

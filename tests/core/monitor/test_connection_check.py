@@ -149,6 +149,7 @@ async def test_saved_login_path_is_tried_first(gateway: RealGateway) -> None:
     ]
 
 
+@pytest.mark.slow
 async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: RealGateway) -> None:
     gateway.mode = Mode.HUB_OFF
     results = await checked(gateway.url, status_within_s=1.0)
@@ -169,6 +170,7 @@ async def test_disabled_raft_is_reported_without_waiting_for_the_timeout(mode: M
     assert "pong" in results[CheckStep.KINDS].text
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("status", "signs", "cause"),
     [
@@ -193,6 +195,7 @@ async def test_gateway_plugin_that_blocks_websockets_is_reported(gateway: RealGa
     assert "skip_paths" in results[CheckStep.SOCKET].advice
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("mode", "detail"),
     [
@@ -293,6 +296,7 @@ async def test_closing_the_check_closes_its_websocket_safely() -> None:
         assert gateway.calls[-1] == "GET /ws/cluster 101"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", [Mode.SUCCESS, Mode.HUB_OFF])
 async def test_cancelled_check_leaves_no_connection_open(mode: Mode) -> None:
     async with RealGateway(mode=mode, first_status_s=0.3) as gateway:

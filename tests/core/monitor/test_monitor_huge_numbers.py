@@ -38,6 +38,7 @@ def with_each_number(data: Any, number: int) -> Iterator[Any]:
         yield number
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [10**400, -(10**400), 2**64, 2**63], ids=["huge", "less than all", "2⁶⁴", "2⁶³"])
 def test_any_number_in_a_frame_is_accepted(number: int, captures: Path) -> None:
     frames = [json.dumps({"type": kind, "data": data}) for kind, data in GUIDE]

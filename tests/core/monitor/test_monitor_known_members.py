@@ -67,6 +67,7 @@ async def test_another_cluster_at_an_earlier_address_is_not_watched_and_gets_no_
     assert member.count(Call.LOGIN) == (has_users and is_watched)
 
 
+@pytest.mark.slow
 async def test_earlier_addresses_are_not_used_if_the_own_one_responds(tmp_path: Path) -> None:
     async with FakeMember().serving() as own, FakeMember(number=5).serving() as former:
         config = replace(stopped_cluster(), addresses=(own.endpoint().address,))
@@ -75,6 +76,7 @@ async def test_earlier_addresses_are_not_used_if_the_own_one_responds(tmp_path: 
     assert former.calls == []
 
 
+@pytest.mark.slow
 async def test_member_that_has_moved_is_watched_at_its_new_address(tmp_path: Path) -> None:
     async with FakeMember(number=2).serving() as second, FakeMember(number=3).serving() as third:
         second.members, third.members = {3: [third.url]}, {2: [second.url]}

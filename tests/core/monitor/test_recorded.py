@@ -48,6 +48,7 @@ async def until(condition: Callable[[], bool]) -> None:
             await asyncio.sleep(0.02)
 
 
+@pytest.mark.slow
 async def test_a_cluster_with_a_locked_journal_is_recorded_after_the_lock_is_released(tmp_path: Path) -> None:
     messages: list[str] = []
     async with embedded_gateway(seed=4, speed=5) as gateway:

@@ -94,6 +94,7 @@ def pair(captures: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Pai
     return Pair([replace(one, received_ns=one.received_ns + number) for number, one in enumerate(seen)], tmp_path)
 
 
+@pytest.mark.slow(keep_every=7)
 @pytest.mark.parametrize("seed", range(8))
 async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: int) -> None:
     rng = Random(seed)
@@ -120,6 +121,7 @@ async def test_nothing_is_missing_and_nothing_appears_twice(pair: Pair, seed: in
         check_whole(connection)
 
 
+@pytest.mark.slow
 async def test_fetching_continues_where_the_gateway_was_restarted(pair: Pair) -> None:
     hour_ns = 5 * NS
     restarted = next(

@@ -73,6 +73,7 @@ def opener(tmp_path: Path) -> Opener:
     return Opener(tmp_path / "scratch")
 
 
+@pytest.mark.slow
 async def test_an_intact_recording_is_opened_directly(recording: Path, opener: Opener) -> None:
     before = content_of(recording)
     replay, sentence = await opener.open(recording, BEGIN_NS)
@@ -88,6 +89,7 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
     assert content_of(recording) == before
 
 
+@pytest.mark.slow
 async def test_a_damaged_recording_is_recovered_into_a_copy(recording: Path, opener: Opener) -> None:
     damage_page_of(recording, "chunk", is_root=False)
     content = content_of(recording)
@@ -104,6 +106,7 @@ async def test_a_damaged_recording_is_recovered_into_a_copy(recording: Path, ope
     assert content_of(recording) == content
 
 
+@pytest.mark.slow
 async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recording: Path, opener: Opener) -> None:
     damage_page_of(recording, "event_type", is_root=True)
     replay, sentence = await opener.open(recording, BEGIN_NS)
@@ -113,6 +116,7 @@ async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recor
     await replay.close()
 
 
+@pytest.mark.slow
 async def test_a_recording_of_a_later_version_is_reprocessed(tmp_path: Path, opener: Opener) -> None:
     path = tmp_path / "old.journal"
     picture = await recorded(path, fold=FOLD_VERSION + 1)

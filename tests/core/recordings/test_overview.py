@@ -159,7 +159,7 @@ async def test_many_events_are_spread_over_their_chunks(path: Path, monkeypatch:
 
 
 async def test_older_leaders_are_read_from_earlier_states(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for module in ("core.cluster.view", "core.cluster.role_history"):
+    for module in ("core.cluster.view", "core.cluster.history.roles"):
         monkeypatch.setattr(f"helios_desktop.{module}.MAX_SPANS", 4)
     story = await begin(tmp_path / "a.journal")
     story.go_live()

@@ -112,6 +112,7 @@ async def test_seek_to_an_event(replay: Replay) -> None:
     assert replay.now_ns() == at_ns
 
 
+@pytest.mark.slow
 async def test_steps_visit_each_observation_with_events(replay: Replay) -> None:
     with JournalReader(replay.history) as reader:
         rows = reader.rows(latest_events(reader, ALL, 1_000))
@@ -204,6 +205,7 @@ async def test_end_of_a_growing_journal_is_updated(tmp_path: Path, story: Story)
     await replay.close()
 
 
+@pytest.mark.slow
 async def test_playing_continues_into_new_observations(tmp_path: Path, story: Story) -> None:
     path = tmp_path / "b.journal"
     live = await journal(path)

@@ -110,6 +110,7 @@ async def recorded(path: Path) -> RecordedDemo:
     return recording
 
 
+@pytest.mark.slow
 async def test_replay_of_random_faults_gives_the_same_result(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     # As in a long recording, most times are between two checkpoints.
     monkeypatch.setattr("helios_desktop.core.journal.recorder.CHECKPOINT_EVERY", 40)

@@ -57,6 +57,7 @@ def journal(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
+@pytest.mark.slow
 def test_whole_journal_is_saved_with_its_metadata(journal: Path, tmp_path: Path) -> None:
     target = tmp_path / "all.helios"
     manifest = save(journal, target, CREATOR)
@@ -94,6 +95,7 @@ def test_recording_is_a_single_valid_sqlite_file(journal: Path, tmp_path: Path) 
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
 
 
+@pytest.mark.slow
 @given(st.tuples(instants, instants).map(sorted))
 @examples(6)
 def test_saved_range_has_the_same_events_and_states(journal: Path, times: list[int]) -> None:
@@ -126,6 +128,7 @@ def has_saved(journal: Path, target: Path, within: Within) -> bool:
     return True
 
 
+@pytest.mark.slow
 @given(cut_ns=instants, is_second_first=st.booleans())
 @examples(4)
 def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_second_first: bool) -> None:
@@ -157,6 +160,7 @@ def test_joined_slices_equal_the_whole_recording(journal: Path, cut_ns: int, is_
                 }
 
 
+@pytest.mark.slow
 def test_recording_can_be_trimmed_like_a_journal(journal: Path, tmp_path: Path) -> None:
     since_ns, until_ns = FIRST_LIFE[50].received_ns, SECOND_LIFE[50].received_ns
     save(journal, tmp_path / "all.helios", CREATOR, since_ns=FIRST_LIFE[30].received_ns)
@@ -195,6 +199,7 @@ def retained(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
+@pytest.mark.slow
 def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
     path, target = retained, tmp_path / "all.helios"
     left = kept_in(path)
@@ -289,6 +294,7 @@ def test_recording_cannot_replace_its_source(journal: Path) -> None:
     assert journal.read_bytes() == before
 
 
+@pytest.mark.slow
 def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Path) -> None:
     gateways = [tmp_path / "a.journal", tmp_path / "b.journal"]
     for number, gateway in enumerate(gateways):
@@ -306,6 +312,7 @@ def test_parts_of_alternating_gateways_are_joined_in_order_of_time(tmp_path: Pat
             assert state_then(whole, at_ns) == state_then(source, at_ns)
 
 
+@pytest.mark.slow
 def test_joining_reports_the_gap_between_two_slices(journal: Path, tmp_path: Path) -> None:
     save(journal, tmp_path / "a.helios", CREATOR, until_ns=FIRST_LIFE[60].received_ns)
     save(journal, tmp_path / "b.helios", CREATOR, since_ns=FIRST_LIFE[100].received_ns)

@@ -35,6 +35,7 @@ def whole(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return folder / "prod.helios"
 
 
+@pytest.mark.slow
 def test_rebuilt_recording_has_the_same_events(whole: Path, tmp_path: Path) -> None:
     rebuilt = rebuild(whole, tmp_path / "new.helios", CREATOR)
     assert rebuilt.lost == 0
@@ -45,6 +46,7 @@ def test_rebuilt_recording_has_the_same_events(whole: Path, tmp_path: Path) -> N
     assert rebuilt.manifest.cluster == "Prod"
 
 
+@pytest.mark.slow
 def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path, tmp_path: Path) -> None:
     older, target = tmp_path / "older.helios", tmp_path / "new.helios"
     older.write_bytes(whole.read_bytes())
@@ -60,6 +62,7 @@ def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path,
     assert kept_in(target) == kept_in(whole)
 
 
+@pytest.mark.slow
 @given(st.lists(st.integers(1, 10_000), min_size=1, max_size=3))
 @examples(4)
 def test_recovery_keeps_readable_observations_and_reports_the_missing_ones(
@@ -89,6 +92,7 @@ def test_recovery_keeps_readable_observations_and_reports_the_missing_ones(
     assert sorted(path.name for path in folder.iterdir()) == ["damaged.helios", "new.helios"]
 
 
+@pytest.mark.slow
 def test_recovery_of_a_journal_counts_missing_observations_by_their_numbers(whole: Path, tmp_path: Path) -> None:
     journal, target = tmp_path / "prod.journal", tmp_path / "new.helios"
     record(journal, FIRST_LIFE, SECOND_LIFE)
@@ -99,6 +103,7 @@ def test_recovery_of_a_journal_counts_missing_observations_by_their_numbers(whol
     assert [gap.lost for gap in rebuilt.manifest.gaps if gap.reason == "damaged"] == [rebuilt.lost]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", [b'[1,"a",1,"frame","\xff","",0]', b'[1,"a",1,99]'])
 def test_recovery_skips_only_the_broken_row(whole: Path, tmp_path: Path, line: bytes) -> None:
     damaged, target = tmp_path / "damaged.helios", tmp_path / "new.helios"
@@ -116,6 +121,7 @@ def test_recovery_skips_only_the_broken_row(whole: Path, tmp_path: Path, line: b
     assert kept_in(target).observations == before[:199] + before[200:]
 
 
+@pytest.mark.slow
 def test_truncated_recording_is_refused_and_can_be_recovered(whole: Path, tmp_path: Path) -> None:
     damaged = tmp_path / "damaged.helios"
     damaged.write_bytes(whole.read_bytes()[: whole.stat().st_size // 2])
@@ -140,6 +146,7 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["letter.helios"]
 
 
+@pytest.mark.slow
 def test_error_if_nothing_can_be_read(whole: Path, tmp_path: Path) -> None:
     damaged = tmp_path / "damaged.helios"
     damaged.write_bytes(whole.read_bytes()[:PAGE])
@@ -148,6 +155,7 @@ def test_error_if_nothing_can_be_read(whole: Path, tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["damaged.helios"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_damaged", [False, True])
 def test_rebuild_reports_progress_and_can_be_cancelled(whole: Path, tmp_path: Path, is_damaged: bool) -> None:
     source, steps = tmp_path / "source.helios", list[float]()

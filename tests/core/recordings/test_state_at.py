@@ -34,6 +34,7 @@ def plain(state: ClusterState) -> ClusterState:
     return replace(state, pending_events={})
 
 
+@pytest.mark.slow
 async def test_state_after_each_observation_equals_the_live_state(
     recorded: tuple[Path, list[ClusterState]],
 ) -> None:

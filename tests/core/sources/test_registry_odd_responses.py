@@ -148,6 +148,7 @@ USUAL: Final[dict[Any, str]] = {METRICS: "", **{call: json.dumps(body) for call,
 responses = st.fixed_dictionaries({key: metrics if key == METRICS else odd(text) for key, text in USUAL.items()})
 
 
+@pytest.mark.slow
 @examples(50)
 @given(st.lists(responses, min_size=1, max_size=5), st.booleans())
 async def test_odd_responses_of_etcd_raise_no_exception(rounds: list[dict[Any, str]], has_worked: bool) -> None:
@@ -155,6 +156,7 @@ async def test_odd_responses_of_etcd_raise_no_exception(rounds: list[dict[Any, s
     check(observations)
 
 
+@pytest.mark.slow
 async def test_each_odd_value_in_each_place_of_a_member_list_or_status_is_harmless() -> None:
     (*usual, _status), _members = await observe([USUAL])
     for request in (Call.STATUS, Call.MEMBER_LIST):
@@ -191,6 +193,7 @@ async def test_ipv4_address_in_brackets_is_watched() -> None:
     assert check(observations).nodes["n2"].address == members["n2"].name == "127.0.0.1:2"
 
 
+@pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize("source", [STATUS, MEMBER_LIST, METRICS, CERTIFICATE, DATA_HASH])
 async def test_reader_accepts_any_text(source: str) -> None:
     usual, _members = await observe([USUAL])
@@ -221,6 +224,7 @@ async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyP
 HELIOS: Final = [list(seen(capture))[:20] for capture in CAPTURES]
 
 
+@pytest.mark.slow
 @examples(40)
 @given(st.sampled_from(HELIOS), st.data())
 def test_odd_frames_of_helios_raise_no_exception(capture: list[Observation], data: st.DataObject) -> None:

@@ -106,6 +106,7 @@ async def silent(port: int, source: str) -> tuple[asyncio.StreamReader, asyncio.
     return await asyncio.open_connection("127.0.0.1", port, local_addr=(source, 0))
 
 
+@pytest.mark.slow
 async def test_unfinished_tls_handshakes_count_against_the_address_limit(
     authority: Authority, certificates: Certificates, until: Until, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -346,6 +347,7 @@ def test_failed_certificate_reload_keeps_the_previous_files(
     assert certificates._current is not shown
 
 
+@pytest.mark.slow
 async def test_plain_http_and_stuck_tls_handshakes_are_disconnected_silently(
     secure: Secure, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -197,6 +197,7 @@ async def test_behind_a_proxy_no_client_counts_as_local(serve: Serve) -> None:
         assert served.gateway.cluster.is_running("node1")
 
 
+@pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize("path", ["/api/auth/login", "/ws/cluster", "/healthz", "/metrics", "/nowhere"])
 @pytest.mark.parametrize(
     ("name", "value"),
@@ -252,6 +253,7 @@ async def test_readonly_users_can_watch_but_not_inject_faults(serve: Serve) -> N
             assert answer.status == 403
 
 
+@pytest.mark.slow
 async def test_one_user_can_open_500_sockets_quickly(serve: Serve) -> None:
     async with serve(limits=SLOW) as served:
         url = f"{served.url}/ws/cluster"

@@ -65,11 +65,13 @@ def test_each_line_of_the_example_configuration_can_be_uncommented(file: Path) -
     ]
 
 
+@pytest.mark.slow
 def test_example_configuration_needs_no_docstrings() -> None:
     program = "from helios_gateway.config.reading import example_config; print(example_config(), end='')"
     assert subprocess.check_output([sys.executable, "-OO", "-c", program], text=True) == example_config()
 
 
+@pytest.mark.slow
 def test_each_key_can_be_set_in_the_file_and_by_a_variable(file: Path) -> None:
     others: dict[KeyPath, Any] = {
         ("server", "host"): "::1",

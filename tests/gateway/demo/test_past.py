@@ -5,6 +5,8 @@ import time
 from itertools import count
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.cluster.incidents.story import incident_story
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
@@ -19,6 +21,7 @@ from helios_gateway.demo.past import CRASH_S, PAST_S, SimulatedPast
 from helios_gateway.simulation.engine.simulation import Simulation
 
 
+@pytest.mark.slow
 async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_path: Path) -> None:
     monitors: list[Monitor] = []
     journals: list[Path] = []

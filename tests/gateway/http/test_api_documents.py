@@ -37,10 +37,12 @@ def asyncapi_schema() -> Draft7Validator:
     return Draft7Validator(json.loads(path.read_text(encoding="utf-8")))
 
 
+@pytest.mark.slow
 def test_openapi_document_is_valid() -> None:
     assert [error.message for error in OpenAPIV31SpecValidator(openapi_document("1.0.0")).iter_errors()] == []
 
 
+@pytest.mark.slow
 def test_openapi_validator_rejects_a_broken_reference() -> None:
     document = openapi_document("1.0.0")
     del document["info"]["title"]

@@ -180,6 +180,7 @@ async def test_metrics_have_no_user_names_or_secrets(served: Served) -> None:
         assert secret not in text
 
 
+@pytest.mark.slow
 def test_prometheus_client_is_imported_only_for_metrics() -> None:
     program = "import json, sys, helios_gateway.service, helios_gateway.gateway"
     program += "; print(json.dumps(sorted(sys.modules)))"

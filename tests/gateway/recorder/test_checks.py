@@ -117,6 +117,7 @@ def test_disk_that_is_full_or_hangs_is_not_recording() -> None:
     assert why_not_recording(RecordingStatus(problem="disk full"), NS) == "Disk full."
 
 
+@pytest.mark.slow
 async def test_not_ready_while_the_webhook_fails(
     orders: ClusterConfig, nodes: SimulatedCluster, tmp_path: Path
 ) -> None:
@@ -136,6 +137,7 @@ async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, 
         assert "SECRET" not in await only_problem(gateway, "Not delivering: settings.toml has an error in line 2")
 
 
+@pytest.mark.slow
 async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_journal(
     orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -164,6 +166,7 @@ async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_jour
             assert await switch.bodies.get() == {}
 
 
+@pytest.mark.slow
 async def test_monitor_that_keeps_failing_is_not_ready_between_its_failures(
     orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

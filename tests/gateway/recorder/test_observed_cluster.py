@@ -167,6 +167,7 @@ async def test_clients_of_the_documented_api_get_status_and_inferred_changes(obs
             assert change["data"]["term"] > status["data"]["term"]
 
 
+@pytest.mark.slow
 async def test_status_of_a_stopped_node_is_not_invented(observed: Observed) -> None:
     async with observed.serving():
         leader = observed.cluster.main_node()
@@ -178,6 +179,7 @@ async def test_status_of_a_stopped_node_is_not_invented(observed: Observed) -> N
             assert (await next_of(asked, "status"))["data"]["node_id"] == leader
 
 
+@pytest.mark.slow
 async def test_client_without_a_node_follows_the_leader_through_a_complete_outage(observed: Observed) -> None:
     async with observed.serving() as gateway, connected(observed.url) as socket:
         old = (await next_of(socket, "status", state="Leader"))["data"]
@@ -210,6 +212,7 @@ async def test_client_can_connect_before_any_member_is_known(tmp_path: Path, mon
             await next_of(socket, "error", error="no member has reported a status yet")
 
 
+@pytest.mark.slow
 async def test_page_lists_recorded_incidents_with_advice_after_a_restart(observed: Observed, tmp_path: Path) -> None:
     def advised() -> list[tuple[str, bool]]:
         overview = observed.cluster.overview() or {}
@@ -226,6 +229,7 @@ async def test_page_lists_recorded_incidents_with_advice_after_a_restart(observe
         await until(lambda: (follower, False) in advised())
 
 
+@pytest.mark.slow
 async def test_desktop_app_sees_what_the_gateway_sees(observed: Observed) -> None:
     async with observed.serving():
         leader = observed.cluster.main_node()
@@ -267,6 +271,7 @@ async def test_version_0_1_is_asked_to_update_instead_of_getting_a_recording(obs
             assert (response.status, "update this client" in await response.text()) == (426, True)
 
 
+@pytest.mark.slow
 async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:
     async with AsyncExitStack() as stack:
         async with observed.serving():
@@ -283,6 +288,7 @@ async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observ
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
 
 
+@pytest.mark.slow
 async def test_no_client_says_healthy_while_the_gateways_monitor_is_stuck(
     observed: Observed, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -331,6 +337,7 @@ async def test_desktop_app_that_connects_before_the_journal_is_open_gets_the_sta
         await until(lambda: assess(monitor.state).level is Health.HEALTHY)
 
 
+@pytest.mark.slow
 async def test_history_can_be_read_while_the_gateway_has_no_data(observed: Observed, tmp_path: Path) -> None:
     async with observed.serving():
         config = ClusterConfig("behind", (parse_address(observed.url),), ADMIN)
@@ -359,6 +366,7 @@ async def test_cluster_is_recorded_while_no_client_is_connected(observed: Observ
     assert "leader_lost" in types or "leader_change" in types
 
 
+@pytest.mark.slow
 async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp_path: Path) -> None:
     part, now_ns = tmp_path / "part.helios", time.time_ns()
     async with observed.serving() as gateway:
@@ -506,6 +514,7 @@ async def test_path_of_a_cluster_works_whatever_its_name_contains() -> None:
                 assert len((await next_of(socket, "status"))["data"]["peers"]) == number - 1
 
 
+@pytest.mark.slow
 async def test_desktop_app_downloads_missing_history(
     observed: Observed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -556,6 +565,7 @@ async def test_desktop_app_downloads_missing_history(
         check_whole(connection)
 
 
+@pytest.mark.slow
 async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed) -> None:
     cluster = observed.cluster
     async with observed.serving() as gateway:

@@ -3,6 +3,8 @@
 import random
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.monitor.monitor import Monitor
@@ -33,6 +35,7 @@ class Sharing:
             self.sent += (self.cluster.status(node), self.cluster.latency(node), self.cluster.uptime(node))
 
 
+@pytest.mark.slow
 async def test_gateway_that_joins_later_sends_the_same(tmp_path: Path) -> None:
     first = Sharing(tmp_path)
     joined: list[tuple[int, Sharing]] = []

@@ -53,6 +53,7 @@ def test_conversion_stays_monotonic_after_old_points_are_dropped() -> None:
     assert (converted[0], converted[-1]) == (100 * S, 10_101 * S)
 
 
+@pytest.mark.slow
 async def test_events_of_a_long_step_have_the_time_at_which_it_was_computed() -> None:
     now_ns = 1_800_000_000 * S
     cluster = SimulatedCluster(Simulation(seed=1), now_ns=lambda: now_ns)

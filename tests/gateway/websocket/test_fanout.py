@@ -5,6 +5,7 @@ import itertools
 from dataclasses import dataclass, field
 from typing import Any
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -161,6 +162,7 @@ class FanoutMachine:
                 reader.is_in, reader.is_cut = False, True
 
 
+@pytest.mark.slow
 @given(STEPS)
 def test_clients_get_subscribed_messages_in_order_and_the_count_of_dropped_ones(
     steps: list[tuple[str, Any, Any]],

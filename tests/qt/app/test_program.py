@@ -5,6 +5,8 @@ from collections.abc import Callable
 from contextlib import AsyncExitStack
 from pathlib import Path
 
+import pytest
+
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
@@ -35,6 +37,7 @@ def phases(opened: OpenCluster) -> set[Phase]:
     return {observer.phase for observer in opened.monitor.state.observers.values()}
 
 
+@pytest.mark.slow
 async def test_lost_gateway_affects_only_its_own_cluster(tmp_path: Path) -> None:
     program = Program(
         DemoOptions(speed=5),

@@ -141,6 +141,7 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
     assert window.panels.banner.text == ""
 
 
+@pytest.mark.slow
 async def test_example_is_a_command_too(host: WindowHost, until: Until) -> None:
     host.window.commands["recording.example"].trigger()
     await until(lambda: host.window.view.is_past_incident)

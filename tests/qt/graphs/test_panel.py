@@ -549,6 +549,7 @@ async def test_all_states_can_be_drawn(
     panel.close_files()
 
 
+@pytest.mark.slow
 def test_pyqtgraph_is_not_imported_with_the_panel() -> None:
     code = "import sys, helios_desktop.qt.graphs.panel; sys.exit('pyqtgraph' in sys.modules)"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
@@ -614,6 +615,7 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
     await story.monitor.close_recording()
 
 
+@pytest.mark.slow
 async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -635,6 +637,7 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
     )
 
 
+@pytest.mark.slow
 async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:

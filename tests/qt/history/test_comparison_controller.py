@@ -199,6 +199,7 @@ async def test_times_are_read_and_written_in_the_chosen_convention(
     assert dialog.first.instant() == recorded.now_ns - 25 * NS
 
 
+@pytest.mark.slow
 async def test_in_the_window_an_event_leads_to_what_changed_since_and_a_change_to_its_event(
     host: FakeHost, settings: QSettings, recorded: Story, qapp: QApplication, until: Until
 ) -> None:

@@ -110,6 +110,7 @@ async def test_b_bookmarks_the_selected_range_of_the_history_bar(
     assert ((note.at_ns, note.until_ns), note.event) == (chosen, None)
 
 
+@pytest.mark.slow
 async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_is(
     window: MainWindow, story: Story, tmp_path: Path, until: Until
 ) -> None:
@@ -132,6 +133,7 @@ async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story, until:
     await until(lambda: len(notes_in(journal_of(story))) == 1)
 
 
+@pytest.mark.slow
 async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, story: Story, until: Until) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
     window.panels.timeline.event_activated.emit(number)
@@ -189,6 +191,7 @@ async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow, u
     assert (notes.rows, history.overview) == ([], None)
 
 
+@pytest.mark.slow
 async def test_text_is_kept_if_a_note_cannot_be_written(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:

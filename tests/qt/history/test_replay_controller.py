@@ -71,6 +71,7 @@ def is_at(window: MainWindow, at_ns: int) -> bool:
 # Into the past, and back
 
 
+@pytest.mark.slow
 async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow, story: Story) -> None:
     assert replaying.shown is replay_of(replaying)
     assert replaying.live is story.monitor
@@ -83,6 +84,7 @@ async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow
     assert replaying.panels.header.live.text().startswith("Now: node2 is leader")
 
 
+@pytest.mark.slow
 async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying: MainWindow) -> None:
     assert replaying.windowTitle() == "REPLAY · Demo [DEMO] · Helios"
     header = replaying.panels.header
@@ -91,6 +93,7 @@ async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying:
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
 
 
+@pytest.mark.slow
 async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, story: Story, until: Until) -> None:
     at_ns = story.now_ns - 12 * NS
     replaying.history_controller.history.seek_requested.emit(at_ns)
@@ -99,6 +102,7 @@ async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow
     assert replaying.panels.header.time.text() == "2023-11-14 22:15:20.000 UTC"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("way", ["key", "button", "menu"])
 async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story, until: Until, way: str) -> None:
     match way:
@@ -115,6 +119,7 @@ async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story,
     assert replaying.panels.header.badge.text == "DEMO"
 
 
+@pytest.mark.slow
 async def test_going_live_cancels_a_replay_that_is_being_opened(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -135,6 +140,7 @@ async def test_going_live_cancels_a_replay_that_is_being_opened(
     assert window.shown is story.monitor
 
 
+@pytest.mark.slow
 async def test_seek_while_a_replay_is_being_opened_is_applied(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -146,6 +152,7 @@ async def test_seek_while_a_replay_is_being_opened_is_applied(
     await until(lambda: window.history_controller.replay is not None and is_at(window, story.now_ns - 10 * NS))
 
 
+@pytest.mark.slow
 async def test_selection_stays_when_entering_and_leaving_a_replay(
     window: MainWindow, story: Story, until: Until
 ) -> None:
@@ -175,6 +182,7 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
     assert chosen() == (None, "")
 
 
+@pytest.mark.slow
 async def test_a_recording_without_anything_live_is_closed_instead(
     window: MainWindow, story: Story, tmp_path: Path
 ) -> None:
@@ -203,6 +211,7 @@ class SameJournal(SpyMonitor):
         return self.journal
 
 
+@pytest.mark.slow
 async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
     replaying: MainWindow, story: Story
 ) -> None:
@@ -215,6 +224,7 @@ async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
     assert replaying.shown is successor
 
 
+@pytest.mark.slow
 async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> None:
     other = Story(name="other", environment="")
     replaying.show_monitor(other.monitor)
@@ -225,6 +235,7 @@ async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> No
 # Moving
 
 
+@pytest.mark.slow
 async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: Story, until: Until) -> None:
     replay, jumps = replay_of(replaying), list[int]()
     shown = replay.jumped
@@ -241,6 +252,7 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: S
     assert len(jumps) <= 3
 
 
+@pytest.mark.slow
 async def test_space_plays_and_pauses_and_arrows_step_from_event_to_event(replaying: MainWindow, until: Until) -> None:
     replay = replay_of(replaying)
     QTest.keyClick(replaying, Qt.Key.Key_Space)
@@ -258,6 +270,7 @@ async def test_space_plays_and_pauses_and_arrows_step_from_event_to_event(replay
     assert replay.now_ns() <= at_ns
 
 
+@pytest.mark.slow
 async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying: MainWindow, until: Until) -> None:
     replay, strip = replay_of(replaying), replaying.history_controller.history
     await until(lambda: "Leader" in strip.accessibleDescription())
@@ -268,6 +281,7 @@ async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying
     assert before_ns - replay.now_ns() == round(span_ns / 100)
 
 
+@pytest.mark.slow
 async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, until: Until) -> None:
     number = replay_of(replaying).log.first
     at_ns = replay_of(replaying).log[number].at_ns
@@ -278,6 +292,7 @@ async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, unti
     assert replaying.panels.inspector.shown.at_ns == at_ns
 
 
+@pytest.mark.slow
 async def test_replay_plays_to_the_end_at_1000_times_the_speed(
     replaying: MainWindow, story: Story, until: Until
 ) -> None:
@@ -298,6 +313,7 @@ async def test_replay_plays_to_the_end_at_1000_times_the_speed(
 # What it cannot do
 
 
+@pytest.mark.slow
 async def test_no_control_of_a_replay_reaches_the_cluster(
     replaying: MainWindow, host: FakeHost, story: Story, until: Until
 ) -> None:
@@ -342,6 +358,7 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     assert (demo.faults, host.configs, host.demos) == ([], [], 0)
 
 
+@pytest.mark.slow
 async def test_past_connection_problem_is_shown_without_actions(window: MainWindow, story: Story, until: Until) -> None:
     for node in ("node1", "node2", "node3"):
         story.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
@@ -389,6 +406,7 @@ async def test_error_opening_a_recording_is_shown_in_the_window(
     await until(lambda: window.panels.banner.text == host.error)
 
 
+@pytest.mark.slow
 async def test_the_first_page_and_the_menu_ask_for_a_recording(
     window: MainWindow, until: Until, tmp_path: Path, host: FakeHost
 ) -> None:
@@ -407,6 +425,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
     await until(lambda: host.recordings == [path])
 
 
+@pytest.mark.slow
 async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
     replaying: MainWindow, story: Story, until: Until
 ) -> None:

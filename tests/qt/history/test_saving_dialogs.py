@@ -53,6 +53,7 @@ def dialog_of(window: MainWindow) -> SaveDialog:
     return next(dialog for dialog in window.findChildren(SaveDialog) if dialog.isVisible())
 
 
+@pytest.mark.slow
 async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     window: MainWindow, settings: QSettings, story: Story, tmp_path: Path, until: Until
 ) -> None:
@@ -72,6 +73,7 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     assert window.windowTitle().startswith("REPLAY")
 
 
+@pytest.mark.slow
 async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path, until: Until) -> None:
     strip = window.history_controller.history
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
@@ -92,6 +94,7 @@ async def test_selected_range_is_the_default(window: MainWindow, story: Story, t
     assert 0 < extent.observations < all_there_is.observations
 
 
+@pytest.mark.slow
 async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: Until) -> None:
     window.commands["recording.report"].trigger()
     dialog = dialog_of(window)
@@ -129,6 +132,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     assert not dialog.isVisible()
 
 
+@pytest.mark.slow
 async def test_a_window_that_closes_ends_its_export_first(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -153,6 +157,7 @@ async def test_a_window_that_closes_ends_its_export_first(
     assert ended == [tmp_path / "x.jsonl"]
 
 
+@pytest.mark.slow
 async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, until: Until) -> None:
     window.commands["recording.save"].trigger()
     dialog = dialog_of(window)
@@ -167,6 +172,7 @@ async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, u
     dialog.reject()
 
 
+@pytest.mark.slow
 async def test_saving_needs_a_recording(window: MainWindow) -> None:
     window.show_monitor(Story().monitor)
     assert not any(window.commands[name].isEnabled() for name in ("recording.save", "recording.report", "notes.list"))
@@ -190,6 +196,7 @@ def test_time_ranges_show_their_end() -> None:
     assert view in [choice.span for choice in more]
 
 
+@pytest.mark.slow
 async def test_report_is_about_the_shown_incident_and_can_be_opened(
     window: MainWindow, story: Story, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -94,6 +94,7 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Sto
     assert spy.at(0) == [elected]
 
 
+@pytest.mark.slow
 async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: Story, until: Until) -> None:
     recorded.frame("node2", "peer_change", {"peer_id": "node5", "event_type": "added"})
     page.show_event(recorded.monitor.log.end - 1)

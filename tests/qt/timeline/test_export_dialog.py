@@ -243,6 +243,7 @@ async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, moni
     assert not dialog.isVisible()
 
 
+@pytest.mark.slow
 async def test_window_stays_responsive_during_an_export(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     monitor.log.extend([event(n) for n in range(20_000)])
     dialog = dialog_of(qtbot, monitor, EVERYTHING)

@@ -423,6 +423,7 @@ async def stopped(qtbot: QtBot, tmp_path: Path) -> AsyncIterator[tuple[Story, Ti
     await story.monitor.close_recording()
 
 
+@pytest.mark.slow
 async def test_lasting_incident_names_the_new_leader_and_the_recording_has_a_row(
     stopped: tuple[Story, TimelinePanel, ViewContext], until: Until
 ) -> None:

@@ -53,6 +53,7 @@ async def degraded(host: FakeHost, recorder: Recorder | None = None) -> OpenClus
     return name(host.open(made.story), "bank")
 
 
+@pytest.mark.slow
 async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, host: FakeHost) -> None:
     await degraded(host)
     window.commands["clusters.all"].trigger()

@@ -58,6 +58,7 @@ def go_on(story: Story, seconds: int, *lost: str) -> None:
                 story.status(node, commit=104_221 + round(story.now_s))
 
 
+@pytest.mark.slow
 async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header: Header, view: ViewContext) -> None:
     made = SimulatedStory()
     await made.run(20)

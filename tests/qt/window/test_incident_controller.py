@@ -70,6 +70,7 @@ async def past(window: MainWindow, tmp_path: Path, until: Until) -> SimulatedSto
     return made
 
 
+@pytest.mark.slow
 async def test_past_incident_replaces_band_and_tiles_until_escape(
     window: MainWindow, past: SimulatedStory, until: Until
 ) -> None:
@@ -100,6 +101,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     assert (panels.charts.shown_keys, panels.charts.range.selected) == (["term"], None)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident_and_play_leaves_it(
     window: MainWindow, until: Until
@@ -118,6 +120,7 @@ async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident_and_pl
     assert replay.now_ns() < story.span_ns[1]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, until: Until) -> None:
     incident, bar = window.view.incident, window.history_controller.history
@@ -138,6 +141,7 @@ async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, u
     await until(lambda: window.view.incident == incident)
 
 
+@pytest.mark.slow
 async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     window.show_monitor(made.story.monitor)
@@ -159,6 +163,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     assert (view.is_paused, view.story) == (False, None)
 
 
+@pytest.mark.slow
 async def test_incident_of_an_earlier_run_is_read_from_the_recording(
     window: MainWindow, tmp_path: Path, until: Until
 ) -> None:
@@ -178,6 +183,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS
 
 
+@pytest.mark.slow
 async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     window: MainWindow, tmp_path: Path, until: Until, live: Story
 ) -> None:
@@ -197,6 +203,7 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     assert (window.shown, window.view.story) == (replay, None)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: Story) -> None:
     before = window.live
@@ -206,6 +213,7 @@ async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, l
     await before.close_recording()
 
 
+@pytest.mark.slow
 async def test_new_incident_is_listed_while_a_past_one_is_shown(
     window: MainWindow, past: SimulatedStory, until: Until
 ) -> None:

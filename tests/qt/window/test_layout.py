@@ -1,5 +1,6 @@
 """How the height of the window is shared, and that it comes back where it was."""
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from PySide6.QtCore import QSettings
@@ -39,6 +40,7 @@ def test_graphs_of_an_incident_get_the_height_of_a_large_window() -> None:
     assert share_height(820, 2, measures, is_incident=True).timeline < 8 * measures.row
 
 
+@pytest.mark.slow
 async def test_layout_comes_to_rest_with_many_nodes_in_a_small_window(qapp: QApplication) -> None:
     async with staged(qapp, STATES["nine"], DARK, (960, 540)) as stage:  # it waits until nothing is painted any more
         assert len(stage.window.panels.nodes.tiles) == 9

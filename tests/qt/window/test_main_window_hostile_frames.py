@@ -38,6 +38,7 @@ def spoiled(message: Any, rng: random.Random) -> Any:
     return message
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(50 if IS_FUZZING else 1))
 async def test_hostile_messages_do_not_break_any_panel(
     seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, story: Story, captures: Path

@@ -45,6 +45,7 @@ def as_markup(window: QWidget) -> Iterator[str]:
                 yield from (str(model.index(row, column).data(tip)) for row in range(model.rowCount(QModelIndex())))
 
 
+@pytest.mark.slow
 async def test_no_name_is_taken_for_markup(
     qapp: QApplication, host: FakeHost, settings: QSettings, story: Story
 ) -> None:

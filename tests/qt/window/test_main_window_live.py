@@ -21,6 +21,7 @@ from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 
 
+@pytest.mark.slow
 @pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 async def test_failover_and_lost_gateway_are_shown(
     qapp: QApplication, host: FakeHost, settings: QSettings, until: Until

@@ -48,6 +48,7 @@ def show(window: MainWindow, tmp_path: Path) -> Open:
     return open_and_show
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change",
     [
@@ -90,6 +91,7 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
     assert written.one("footer").text == expected.one("footer").text
 
 
+@pytest.mark.slow
 async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindow, show: Open, tmp_path: Path) -> None:
     replay = await show(make(tmp_path / "a.helios"))
     assert replay.now_ns() < replay.last_ns
@@ -100,6 +102,7 @@ async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindo
     dialog.reject()
 
 
+@pytest.mark.slow
 async def test_changes_of_an_opened_recording_are_those_from_its_start_to_its_end(
     window: MainWindow, show: Open, until: Until, tmp_path: Path
 ) -> None:

@@ -51,6 +51,7 @@ def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
     return monitor
 
 
+@pytest.mark.slow
 async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path, until: Until) -> None:
     story = await journal(tmp_path / "demo.journal")
     await written(story, until)

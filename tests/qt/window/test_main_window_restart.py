@@ -14,6 +14,7 @@ from tests.qt.scene import FakeHost, Story
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(6))
 async def test_window_is_as_it_was_after_any_sequence_of_steps(
     seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, live: Story

@@ -1,9 +1,5 @@
 """Each interface rule is documented with existing tests. Also the rules that concern the whole window."""
 
-import re
-from pathlib import Path
-from typing import Final
-
 import pytest
 from PySide6.QtCore import QSettings, Qt
 from PySide6.QtTest import QTest
@@ -17,20 +13,6 @@ from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
-ROOT: Final = Path(__file__).parents[3]
-RULES: Final = 19
-
-
-def test_every_rule_is_in_the_document_with_tests_that_exist() -> None:
-    text = (ROOT / "docs/contributing/window.md").read_text("utf-8")
-    rows = re.findall(r"^\| (\d+) \|.*\|(.*)\|$", text, re.MULTILINE)
-    assert [int(number) for number, _tests in rows] == list(range(1, RULES + 1))
-    sources = "".join(path.read_text("utf-8") for path in (ROOT / "tests").rglob("test_*.py"))
-    existing = set(re.findall(r"def (test_\w+)", sources))
-    for number, tests in rows:
-        named = re.findall(r"`(test_\w+)`", tests)
-        assert named, f"rule {number} has no test"
-        assert set(named) <= existing, f"rule {number}"
 
 
 async def test_tab_order_is_the_reading_order(

@@ -22,6 +22,7 @@ SLOW_MISTAKES: Final = {
 """What a monitor is known to get wrong if it polls half as often."""
 
 
+@pytest.mark.slow(keep_every=10)
 @pytest.mark.parametrize("name", RUNS)
 def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     path = RECORDINGS / f"{name}{SUFFIX}"
@@ -33,6 +34,7 @@ def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     assert result.mistakes == [], "\n".join(course(result))
 
 
+@pytest.mark.slow(keep_every=9)
 @pytest.mark.parametrize("name", RUNS)
 def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: str) -> None:
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")

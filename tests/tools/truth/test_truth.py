@@ -44,6 +44,7 @@ def assert_nothing_false(results: list[Result]) -> None:
     assert not any(result.incidents.wrong for result in results), [result.found for result in results]
 
 
+@pytest.mark.slow(keep_every=25)
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("name", SCENARIOS)
 def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str) -> None:
@@ -73,6 +74,7 @@ def test_cluster_that_is_split_in_half_has_one_incident_with_its_outage(variant:
     assert incident.outage.is_proved
 
 
+@pytest.mark.slow(keep_every=5)
 @pytest.mark.parametrize("variant", VARIANTS)
 @pytest.mark.parametrize("seed", range(5))
 def test_nothing_false_is_said_about_a_random_fault(seed: int, variant: str) -> None:

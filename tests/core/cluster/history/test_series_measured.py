@@ -1,5 +1,7 @@
 """The graphs that rules declare get a sample with each measurement."""
 
+import pytest
+
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.sources.etcd.metrics import FIELDS
 from tests.core.cluster.polled import QUOTA, PolledCluster
@@ -18,6 +20,7 @@ def test_each_member_has_a_series_for_the_graphs_of_rules() -> None:
     assert found.keys() == GRAPHS.keys() - {"backend_commit"}
 
 
+@pytest.mark.slow
 def test_round_trips_of_the_leader_form_a_line_that_ends_when_the_link_is_cut() -> None:
     cluster = PolledCluster(calm_s=4)
     cluster.change("a", round_trip_ms=0.25)

@@ -35,6 +35,7 @@ def test_freeze_after_a_restart_is_an_incident_of_its_own(
     assert all(one.severity >= Severity.WARNING for one in resolved)
 
 
+@pytest.mark.slow
 def test_restarts_in_turn_are_each_a_warning() -> None:
     cluster = PolledCluster(calm_s=20)
     for node, started_s in (("b", 30), ("c", 70)):

@@ -95,6 +95,7 @@ def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago
     assert cluster.story == [("disk_hangs", "c", True), ("slow_disk", "c", False)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("interval_s", [6, 40, 120])
 def test_crash_loop_ends_with_its_last_restart(interval_s: int) -> None:
     cluster = PolledCluster(calm_s=10)

@@ -57,6 +57,7 @@ def check_wording(story: IncidentStory) -> None:
         assert not any(step.what.startswith(("Start", "Bring back", "Wait")) for step in story.steps)
 
 
+@pytest.mark.slow(keep_every=5)
 @pytest.mark.parametrize("name", FAULTS)
 def test_story_of_a_real_fault_has_the_right_member_and_cause(name: str) -> None:
     truth, incidents, state = lab_incidents(name)
@@ -75,6 +76,7 @@ def test_story_of_a_real_fault_has_the_right_member_and_cause(name: str) -> None
                 assert any(mark.what.startswith(one.node) and abs(one.since - at_s) < 4 for one in truth.leaders)
 
 
+@pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize("kind", sorted(CAUSES))
 def test_story_of_a_simulated_fault_is_well_worded(kind: str) -> None:
     run = Run(Scenario(kind, is_leader=True, duration_s=15), "documented")

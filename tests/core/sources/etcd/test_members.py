@@ -35,6 +35,7 @@ async def test_url_that_several_members_advertise_is_not_used_for_one_that_is_do
     assert {name: address.port for name, address in watched.found.items()} == {"n1": first.port, "n2": 2, "n3": 3}
 
 
+@pytest.mark.slow
 async def test_through_a_tunnel_no_other_member_is_watched() -> None:
     first = FakeMember()
     first.urls, first.members = [CLOSED], {2: ["http://127.0.0.1:2"]}
@@ -43,6 +44,7 @@ async def test_through_a_tunnel_no_other_member_is_watched() -> None:
     assert watched.found == {}
 
 
+@pytest.mark.slow
 async def test_local_server_at_the_address_of_a_tunnelled_member_gets_no_password() -> None:
     first = FakeMember()
     async with FakeMember(number=7).serving() as stranger:

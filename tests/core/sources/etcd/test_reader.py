@@ -43,6 +43,7 @@ def test_member_whose_status_times_out_is_known_from_its_member_list() -> None:
     assert cluster.report("a:1").timed_out is None
 
 
+@pytest.mark.slow
 def test_measurement_has_the_counts_of_its_interval() -> None:
     cluster = PolledCluster(3)
     cluster.metrics["a:1"] = {SYNCS: 4, SYNC_SECONDS: 1, USED: 500}

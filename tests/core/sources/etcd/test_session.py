@@ -49,6 +49,7 @@ async def test_removed_member_is_not_in_the_list_of_the_next_status() -> None:
     assert ["n3" in one.text for one in watched.observations if one.source == MEMBER_LIST] == [True, False]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("leader", "entries_per_write", "lists"), [(2, 1, 3), (2, 2, 8), (1, 1, 8)], ids=["writes", "more", "leader"]
 )
@@ -66,6 +67,7 @@ async def test_follower_is_rarely_asked_for_its_members_while_it_applies_only_wr
     assert member.count(Call.MEMBER_LIST) - before == lists
 
 
+@pytest.mark.slow
 async def test_slowdown_makes_polls_rarer_and_is_folded() -> None:
     async with FakeMember().serving() as member, session_with(member.endpoint(), slowdown=2) as watched:
         await watched.more_statuses(12)
@@ -145,6 +147,7 @@ async def test_member_that_has_never_sent_a_status_is_connected_if_its_metrics_r
     assert set(watched.leaders) == {""}
 
 
+@pytest.mark.slow
 async def test_metrics_of_another_member_are_not_observed() -> None:
     member = FakeMember()
     own, member.metrics = member.metrics, FakeMember(number=2).metrics

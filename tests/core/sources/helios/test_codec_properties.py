@@ -70,6 +70,7 @@ def is_sound(message: DecodedFrame) -> bool:
     return encode(message.body) != b""
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @settings(max_examples=EXAMPLES)
 @given(st.data())
@@ -86,6 +87,7 @@ def test_any_bytes_are_a_value(data: st.DataObject) -> None:
     assert isinstance(decode_body(data.draw(st.sampled_from(BODIES)), raw), msgspec.Struct)
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @settings(max_examples=EXAMPLES)
 @given(st.sampled_from(SERVER_MESSAGE_TYPES) | st.text(max_size=10), st.sampled_from(BODIES), any_json)
@@ -138,6 +140,7 @@ def core(frame: dict[str, Any]) -> str | None:
     return json.dumps([reported.get("node", [reported.get(key) for key in ("node_id", "state", "term")])])
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @settings(max_examples=2 * EXAMPLES)
 @given(st.sampled_from(FRAMES), st.integers(1, 3), st.data())

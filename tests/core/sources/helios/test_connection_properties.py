@@ -346,6 +346,7 @@ class _Simulation:
             assert self.login is None
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.parametrize("block", range(8))
 def test_connection_invariants_hold_on_random_walks(block: int) -> None:

@@ -210,6 +210,7 @@ async def test_session_reconnects_after_a_broken_connection(farewell: bytes) -> 
     assert "POST /api/v1/auth/login" not in gateway.calls[1:]
 
 
+@pytest.mark.slow
 async def test_websocket_is_never_closed_before_its_minimum_age() -> None:
     gateway = SmallGateway()
     gateway.hold = hold_dumbly

@@ -104,6 +104,7 @@ async def test_rest_responses_are_observed_unchanged() -> None:
     assert times_ns == sorted(times_ns)
 
 
+@pytest.mark.slow
 async def test_rest_requests_respect_the_rate_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     started_ns: list[int] = []
     start = PollScheduler.start
@@ -121,6 +122,7 @@ async def test_rest_requests_respect_the_rate_limit(monkeypatch: pytest.MonkeyPa
     assert min(later - earlier for earlier, later in pairwise(started_ns)) >= MIN_INTERVAL_S * NS
 
 
+@pytest.mark.slow
 async def test_hanging_rest_request_ends_after_its_timeout(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(calls, "READ_TIMEOUT_S", 0.2)
     gateway = gateway_with(RestCall.SNAPSHOT)

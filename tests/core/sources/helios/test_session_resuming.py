@@ -231,6 +231,7 @@ async def test_simulated_gateway_resends_missed_messages(ours: Gateway) -> None:
     assert (state.observers["node1"].lost, ours.metrics.resumed) == (0, {"whole": 1})
 
 
+@pytest.mark.slow
 async def test_simulated_gateway_resends_nothing_if_nothing_was_missed(ours: Gateway) -> None:
     async with watched(place(ours)) as (watcher, _session):
         await watcher.until(lambda: has(watcher, "pong"))
@@ -305,6 +306,7 @@ async def test_login_revoked_by_the_gateway_needs_the_user(ours: Gateway) -> Non
     assert (change.cause, change.detail) == (Cause.REVOKED, "close code 4403: token revoked")
 
 
+@pytest.mark.slow
 async def test_dropped_messages_are_a_gap_with_their_number(ours: Gateway) -> None:
     published, help_text = 5_000, "x" * 4_000
     async with watched(place(ours)) as (watcher, _session):

@@ -124,6 +124,7 @@ def seconds_until_commits_resume(simulation: Simulation) -> float:
     return simulation.now_s - start_s
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.parametrize("block", range(BLOCKS))
 def test_safety_properties_hold_and_commits_resume_after_faults(block: int) -> None:

@@ -28,6 +28,7 @@ def by_node(events: list[SimulationEvent]) -> dict[str, list[SimulationEvent]]:
     return grouped
 
 
+@pytest.mark.slow
 @pytest.mark.fuzz
 @pytest.mark.parametrize("nodes", [3, 5])
 def test_each_node_reports_events_of_all_types_in_the_first_minutes(nodes: int) -> None:
@@ -48,6 +49,7 @@ def test_each_node_reports_events_of_all_types_in_the_first_minutes(nodes: int) 
         assert any(isinstance(event, StateChanged) for event in later["node1"]), seed
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [1, 2, 9])
 def test_chaos_works_with_any_number_of_nodes(nodes: int) -> None:
     simulation = Simulation(seed=3, nodes=nodes, inspect=Safety())
@@ -58,6 +60,7 @@ def test_chaos_works_with_any_number_of_nodes(nodes: int) -> None:
     assert simulation.view("node1").commit_index > before
 
 
+@pytest.mark.slow
 def test_calm_simulation_has_only_load_and_snapshots() -> None:
     for seed in range(3):
         simulation = Simulation(seed=seed, is_calm=True)
@@ -76,6 +79,7 @@ def test_load_varies_over_time() -> None:
     assert max(committed) > 1.5 * min(committed)
 
 
+@pytest.mark.slow
 def test_chaos_adds_and_removes_the_same_node_repeatedly() -> None:
     simulation = Simulation(seed=8)
     changes = [
