@@ -12,20 +12,7 @@ import pytest
 from helios_desktop.core.sources.check_results import CheckStep, step_name
 
 Shell = Any  # the class is in conftest, which cannot be imported
-STEPS = [
-    "address",
-    "tls",
-    "http",
-    "login",
-    "credentials",
-    "admin",
-    "socket",
-    "status",
-    "dialect",
-    "clock",
-    "kinds",
-    "limit",
-]
+STEPS = ["address", "tls", "login", "socket", "status", "dialect", "clock", "kinds"]
 PASSWORD = {"HELIOS_PASSWORD": "admin123"}
 
 

@@ -29,7 +29,8 @@ from helios_desktop.core.recordings.parts import PartFolder
 from helios_desktop.core.recordings.saving import Creator, concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
 from helios_desktop.core.sources.net.failures import CallError, Failure, explain
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.source import GatewaySource
+from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.version import program_version
 
@@ -165,12 +166,12 @@ async def _fetch_all(
     config: ClusterConfig, since_ns: int, until_ns: int, folder: PartFolder, line: ProgressLine
 ) -> list[Path]:
     """Return one recording per hour with data. Raises the errors of `PartFolder.fetch`."""
-    open_download = SOURCES[config.address.source].open_download
-    if open_download is None:
+    source = LIVE_SOURCES[config.address.source]
+    if not isinstance(source, GatewaySource):
         raise CallError(Failure(Cause.NOT_FOUND))
     parts: list[Path] = []
     line.show("helios-desktop: connecting")
-    async with open_download(config.endpoint(config.address)) as download:
+    async with source.open_download(config.endpoint(config.address)) as download:
         async for start_ns, part in folder.fetch(download, str(config.address), since_ns, until_ns):
             parts.append(part)
             line.show(f"helios-desktop: fetched back to {log_time_text(start_ns, None)}")

@@ -17,7 +17,7 @@ from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
 from helios_desktop.core.sources.net.endpoint import Ask, Endpoint
 from helios_desktop.core.sources.net.tls import Tls
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.registry import LIVE_SOURCES
 
 _UNLIMITED_BYTES: Final = 2**62
 
@@ -128,7 +128,7 @@ async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Cre
 
 def needs_login(addresses: Sequence[Address]) -> bool:
     """Return whether these servers respond only to users who are signed in."""
-    return any(SOURCES[address.source].needs_login for address in addresses)
+    return any(LIVE_SOURCES[address.source].needs_login for address in addresses)
 
 
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:

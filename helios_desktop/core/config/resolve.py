@@ -27,7 +27,8 @@ from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
-from helios_desktop.core.sources.registry import SOURCES, source_of_scheme
+from helios_desktop.core.sources.registry import LIVE_SOURCES, source_of_scheme
+from helios_desktop.core.sources.source import MemberSource
 from helios_desktop.core.system.root import open_secret
 
 _PASSWORD_VARIABLE: Final = "HELIOS_PASSWORD"  # noqa: S105 - the variable's name
@@ -258,8 +259,8 @@ async def _with_local_access(
     has_address = kind is None
     with suppress(AddressError):
         if has_address and not (address := parse_addresses(source.name)[0]).is_ssh:
-            kind = SOURCES[address.source]
-    if kind is None or kind.local_access is None:
+            kind = LIVE_SOURCES[address.source]
+    if not isinstance(kind, MemberSource):
         return source, environment
     access = await kind.local_access({**os.environ, **environment}, not has_address)
     if access.problem:

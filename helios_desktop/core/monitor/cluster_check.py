@@ -29,7 +29,7 @@ REFUSED_LOGINS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.SSH_DENIED, Caus
 POLLED_INSTEAD: Final = frozenset({Cause.SOCKET_BLOCKED, Cause.STATUS_BY_REST})
 """A step fails with these, but the gateway can be watched over REST."""
 _STATUS_STEPS: Final = frozenset({CheckStep.STATUS, CheckStep.MEMBER_STATUS})
-_PASSWORD_STEPS: Final = frozenset({CheckStep.CREDENTIALS, CheckStep.MEMBER_STATUS})
+_PASSWORD_STEPS: Final = frozenset({CheckStep.LOGIN, CheckStep.MEMBER_STATUS})
 _DOWN: Final = OUTAGE_CAUSES | {Cause.STATUS_TIMED_OUT}
 
 

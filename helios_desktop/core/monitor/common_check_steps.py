@@ -1,25 +1,28 @@
-"""The steps of the connection check that any source can use: address, TLS, and what a session reports."""
+"""The steps of the connection check that any source can use: address, TLS, and what a real session reports."""
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Callable
 from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from dataclasses import replace
 from typing import Final
 
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.rules.tls.certificate import EXPIRES_DAYS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
-from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text
+from helios_desktop.core.model.formatting import TimeStyle, age_text, date_text, latency_text, signed_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Observation, Phase, tick
+from helios_desktop.core.model.messages import Malformed, ServerError, Status
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, tick
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check_results import (
     WAY_OUT_ADVICE,
-    CheckOptions,
     CheckStep,
     Outcome,
     RunStep,
+    Steps,
     Verdict,
     failed,
     note,
@@ -36,35 +39,49 @@ from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, client_certificate
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, find_rejection
 from helios_desktop.core.sources.net.x509 import X509
-from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import SessionOptions
+from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.source import GatewaySession, MemberSource, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import in_background
 
 METRICS_WITHIN_S: Final = 6.0
 """They are read every two seconds, and several ports may have to be tried."""
 REASON_WITHIN_S: Final = 10.0
 """The log is read after the second status that fails."""
-_FAILED: Final = frozenset({Phase.BACKOFF, Phase.REJECTED})
+CONNECTED_WITHIN_S: Final = 60.0
+"""For the login, and for the WebSocket. A session gives up sooner, and says why."""
+PONG_WITHIN_S: Final = 3.0
+MAX_CLOCK_SKEW_MS: Final = 1_000
+"""Times are shown to the second, so a larger difference between the clocks is visible."""
 
 
 @asynccontextmanager
 async def prepare_steps(
     endpoint: Endpoint, now_ns: Callable[[], int], *, watch_s: float, status_s: float
-) -> AsyncIterator[Mapping[CheckStep, RunStep]]:
+) -> AsyncIterator[Steps]:
     """Yield how to run each step for one server, with those of its source. Their connections are closed at the end."""
     async with AsyncExitStack() as at_end:
-        session = SessionChecks(endpoint, now_ns, status_s, at_end)
+        if endpoint.credentials.has_login:
+            # A session would use the token first, and the password would not be tested.
+            endpoint = replace(endpoint, credentials=replace(endpoint.credentials, token=""))
+        session = WatchedSession(endpoint, now_ns, at_end)
+        gateway, member = GatewayChecks(session, status_s, watch_s), MemberChecks(session, status_s)
         steps: dict[CheckStep, RunStep] = {
             CheckStep.ADDRESS: lambda: try_address(endpoint.address),
             CheckStep.TLS: lambda: try_tls(endpoint, now_ns()),
             CheckStep.CLIENT_CERTIFICATE: lambda: try_client_certificate(endpoint, now_ns()),
-            CheckStep.MEMBER_STATUS: session.try_status,
-            CheckStep.MEMBERS: session.try_members,
-            CheckStep.METRICS: session.try_metrics,
+            CheckStep.LOGIN: gateway.try_login,
+            CheckStep.SOCKET: gateway.try_socket,
+            CheckStep.STATUS: gateway.try_status,
+            CheckStep.DIALECT: gateway.try_protocol,
+            CheckStep.CLOCK: gateway.try_clock,
+            CheckStep.KINDS: gateway.try_message_types,
+            CheckStep.MEMBER_STATUS: member.try_status,
+            CheckStep.MEMBERS: member.try_members,
+            CheckStep.METRICS: member.try_metrics,
         }
-        if (steps_of_source := SOURCES[endpoint.address.source].check_steps) is not None:
-            options = CheckOptions(now_ns, watch_s, status_s)
-            steps.update(await at_end.enter_async_context(steps_of_source(endpoint, options)))
+        source = LIVE_SOURCES[endpoint.address.source]
+        if endpoint.address.is_ssh and isinstance(source, MemberSource):
+            steps.update(await at_end.enter_async_context(source.ssh_check_steps(endpoint)))
         yield steps
 
 
@@ -128,61 +145,210 @@ async def try_client_certificate(endpoint: Endpoint, now_ns: int) -> Verdict:
     return _about_certificate("Accepted", client_certificate(tls), now_ns)
 
 
-class SessionChecks:
-    """The steps for a server that is polled. The first starts a session, which runs until `at_end` closes."""
+class WatchedSession:
+    """A real session with one server, and what it has observed. It runs from `start` until `at_end` closes.
 
-    def __init__(self, endpoint: Endpoint, now_ns: Callable[[], int], status_s: float, at_end: AsyncExitStack) -> None:
-        self._endpoint = endpoint
-        self._now_ns = now_ns
-        self._status_s = status_s
+    reached:           the phases that the connection has been in
+    failure:           why the connection failed first; None if it has not
+    has_pushed_status: a valid status arrived over the WebSocket
+    last_error:        the last error that the server pushed, or what was wrong with a message; "" for none
+    """
+
+    def __init__(self, endpoint: Endpoint, now_ns: Callable[[], int], at_end: AsyncExitStack) -> None:
+        self.endpoint = endpoint
+        self.now_ns = now_ns
+        self.state = ClusterState(now_ns=now_ns())
+        self.reached: set[Phase] = set()
+        self.failure: Failure | None = None
+        self.has_pushed_status = False
+        self.last_error = ""
         self._at_end = at_end
-        self._state = ClusterState(now_ns=now_ns())
         self._changed = asyncio.Event()
+
+    @property
+    def observer(self) -> ObserverState:
+        """The connection, and what the server has reported."""
+        name = self.endpoint.address.name
+        return self.state.observers.get(name) or ObserverState(name)
+
+    async def start(self) -> SourceSession:
+        """Start the session, and return it."""
+        address = self.endpoint.address
+        options = SessionOptions(address.name, self._on_observation, self.now_ns)
+        session = LIVE_SOURCES[address.source].open_session(self.endpoint, options)
+        await self._at_end.enter_async_context(in_background(session.run(), "check: session"))
+        return session
+
+    async def wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
+        """Wait until a condition holds. Return False on timeout."""
+        with suppress(TimeoutError):
+            async with asyncio.timeout(timeout_s):
+                while not holds():
+                    self._changed.clear()
+                    await self._changed.wait()
+        return bool(holds())
+
+    def _on_observation(self, observation: Observation) -> None:
+        self.state, events = fold(self.state, observation)
+        observer = self.observer
+        self.reached.add(observer.phase)
+        # A session polls only if its WebSocket is blocked.
+        if self.failure is None and observer.phase in {Phase.BACKOFF, Phase.REJECTED, Phase.POLLING}:
+            self.failure = Failure(observer.cause, observer.detail)
+        for event in events if observation.kind is Kind.FRAME else ():
+            match event.body:
+                case Status():
+                    self.has_pushed_status = True
+                case ServerError(error=text) | Malformed(reason=text):
+                    self.last_error = detail_of(text)
+        self._changed.set()
+
+
+class GatewayChecks:
+    """The steps for a gateway, which pushes messages. The first step starts the session."""
+
+    def __init__(self, session: WatchedSession, status_s: float, watch_s: float) -> None:
+        self._session = session
+        self._status_s = status_s
+        self._watch_s = watch_s
+
+    async def try_login(self) -> Verdict:
+        """Wait until the session has a token. Only the next step shows whether the gateway accepts it."""
+        session, credentials = self._session, self._session.endpoint.credentials
+        if not (credentials.has_login or credentials.token):
+            advice = "Set a username (--user) or a token."
+            return Verdict(Outcome.FAILED, "No username or token given.", advice, Cause.BAD_CREDENTIALS)
+        started = await session.start()
+        if isinstance(started, GatewaySession):
+            started.poll(frozenset({Status}))  # if none is pushed, the response shows why
+        if not await self._wait_for(lambda: Phase.CONNECTING in session.reached, CONNECTED_WITHIN_S):
+            return failed(session.failure or Failure(Cause.TIMEOUT))
+        if credentials.has_login:
+            return ok(f"Signed in at {session.observer.login_path}.")
+        expires_ns, now_ns = session.observer.token_expires_at_ns, session.now_ns()
+        if expires_ns is None:
+            return ok("Using the given token; when it expires is unknown.")
+        if expires_ns <= now_ns:
+            text = f"Using the given token; by this machine's clock it expired {age_text(now_ns - expires_ns)} ago."
+            return note(text, "Get a new token, or sign in with a username.")
+        return ok(f"Using the given token (JWT), valid for {age_text(expires_ns - now_ns)}.")
+
+    async def try_socket(self) -> Verdict:
+        """Wait until the WebSocket is open."""
+        session = self._session
+        if await self._wait_for(lambda: Phase.SYNCING in session.reached, CONNECTED_WITHIN_S):
+            return ok("WebSocket open.")
+        return failed(session.failure or Failure(Cause.TIMEOUT))
+
+    async def try_status(self) -> Verdict:
+        """Wait for the first status. If there is none, find out why from the pong and the status over REST."""
+        session = self._session
+        await self._wait_for(lambda: session.has_pushed_status or session.observer.raft_disabled, self._status_s)
+        observer = session.observer
+        if session.has_pushed_status:
+            return ok(_status_text(observer))
+        if Phase.LIVE not in session.reached:
+            cause = Cause.HUB_NOT_RUNNING
+        elif observer.raft_disabled is not None:
+            cause = Cause.RAFT_NOT_ENABLED
+        else:
+            cause = Cause.NO_STATUS if observer.report.status is None else Cause.STATUS_BY_REST
+        return failed(session.failure or Failure(cause, session.last_error))
+
+    async def try_protocol(self) -> Verdict:
+        """Name the protocol, which the structure of the status has shown."""
+        capabilities = self._session.observer.capabilities
+        if not capabilities.pushes_changes:
+            return ok("Helios gateway; some data is polled over REST.")
+        if capabilities.numbers_messages:
+            return ok("Recorder or demo server (helios-gateway).")
+        return ok("Documented API; all message types are pushed.")
+
+    async def try_clock(self) -> Verdict:
+        """Compare the clocks by the first pong."""
+        await self._wait_for(lambda: self._session.observer.rtt_ns is not None, PONG_WITHIN_S)
+        observer = self._session.observer
+        if observer.rtt_ns is None:
+            return note("Clock skew unknown: no reply to pings.")
+        round_trip = latency_text(observer.rtt_ns / 1e6)
+        if observer.clock_offset_ns is None:
+            return note(f"Clock skew unknown, round trip {round_trip}.")
+        offset_ms = round(observer.clock_offset_ns / 1e6, 1)
+        text = f"Clock skew {signed_text(latency_text, offset_ms)}, round trip {round_trip}."
+        if abs(offset_ms) <= MAX_CLOCK_SKEW_MS:
+            return ok(text)
+        return note(text, "Synchronise both clocks with NTP, or expect times to differ.")
+
+    async def try_message_types(self) -> Verdict:
+        """Count the messages by type."""
+        session = self._session
+        if self._watch_s <= 0:
+            return skipped("Skipped: messages are not counted.")
+        await session.wait_for(lambda: session.failure, self._watch_s)
+        counts = sorted(session.observer.counters.by_type.items())
+        text = f"Received: {', '.join(f'{detail_of(name)} {count}' for name, count in counts)}."
+        if session.failure is None:
+            return ok(text)
+        closed = failed(session.failure)
+        return note(f"{text} {closed.text}", closed.advice, closed.cause)
+
+    async def _wait_for(self, holds: Callable[[], object], timeout_s: float) -> bool:
+        """Wait until a condition holds. Return False on timeout, or if the connection fails before."""
+        await self._session.wait_for(lambda: holds() or self._session.failure, timeout_s)
+        return bool(holds())
+
+
+class MemberChecks:
+    """The steps for a member, which is polled. The first step starts the session."""
+
+    def __init__(self, session: WatchedSession, status_s: float) -> None:
+        self._session = session
+        self._status_s = status_s
 
     async def try_status(self) -> Verdict:
         """Wait for the first status."""
-        address = self._endpoint.address
-        options = SessionOptions(address.name, self._on_observation, self._now_ns)
-        session = SOURCES[address.source].open_session(self._endpoint, options)
-        await self._at_end.enter_async_context(in_background(session.run(), "check: session"))
-        observer = await self._wait_for(
-            lambda one: one.report.status or one.report.timed_out or one.phase in _FAILED, self._status_s
-        )
-        if observer is None:
+        session, address = self._session, self._session.endpoint.address
+        await session.start()
+        if not await session.wait_for(
+            lambda: session.observer.report.status or session.observer.report.timed_out or session.failure,
+            self._status_s,
+        ):
             return _failed(Failure(Cause.TIMEOUT), address)
+        observer = session.observer
         report = observer.report
         # A member that cannot join its cluster listens, but sends no status. Over SSH, its log says why.
         may_have_reason = report.status is None and address.is_ssh and observer.phase is not Phase.REJECTED
         within_s = min(REASON_WITHIN_S, self._status_s)
-        if may_have_reason and (found := await self._wait_for(lambda one: one.report.conditions, within_s)):
-            text = " ".join(one.text for one in found.report.conditions)
+        if may_have_reason and await session.wait_for(lambda: session.observer.report.conditions, within_s):
+            text = " ".join(condition.text for condition in session.observer.report.conditions)
             return Verdict(Outcome.FAILED, text, WAY_OUT_ADVICE, Cause.TIMEOUT)
         if report.status is None and report.timed_out is not None:
             text = f"The {observer.server} is running, but its status timed out."
             advice = "Check its disk, and whether it is being defragmented."
             return Verdict(Outcome.FAILED, text, advice, Cause.TIMEOUT)
         if report.status is None:
-            return _failed(Failure(observer.cause, observer.detail), address)
-        text = f"{report.node} is {report.status.value.role} in term {report.status.value.term}."
-        health = fold(self._state, tick(self._state.now_ns))[0].health
+            return _failed(session.failure or Failure(Cause.TIMEOUT), address)
+        text = _status_text(observer)
+        health = fold(session.state, tick(session.state.now_ns))[0].health
         problems = [finding.text for finding in health.findings if finding.level is not Health.HEALTHY]
         return note(text, " ".join(problems)) if problems else ok(text)
 
     async def try_members(self) -> Verdict:
         """Show the member list that came with the first status."""
-        report = self._state.observers[self._endpoint.address.name].report
+        report = self._session.observer.report
         if report.members is None:
             text = f"{report.node} is a learner, and does not know the other members."
             return note(text, "Connect to a voting member.")
-        members = sorted(self._state.members)
+        members = sorted(self._session.state.members)
         text = f"The cluster has {plural(len(members), 'member')}: {detail_of(', '.join(members))}."
-        return ok(text + " This check does not show whether the others are up." * (len(members) > 1))
+        return ok(f"{text} This check does not show whether the others are up." if len(members) > 1 else text)
 
     async def try_metrics(self) -> Verdict:
         """Wait for the first metrics."""
-        if await self._wait_for(lambda one: one.report.measured, min(METRICS_WITHIN_S, self._status_s)):
+        session = self._session
+        if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
             return ok("Found. They show the disk, the database and the links between members.")
-        port = self._endpoint.metrics_port
+        port = session.endpoint.metrics_port
         return note(
             f"No metrics on {f'port {port}' if port else 'the usual ports'}, so the disk, the database's quota and "
             "the links between members are unknown.",
@@ -190,24 +356,16 @@ class SessionChecks:
             "connect with ssh://.",
         )
 
-    def _on_observation(self, observation: Observation) -> None:
-        self._state, _events = fold(self._state, observation)
-        self._changed.set()
 
-    async def _wait_for(self, holds: Callable[[ObserverState], object], timeout_s: float) -> ObserverState | None:
-        with suppress(TimeoutError):
-            async with asyncio.timeout(timeout_s):
-                while (observer := self._state.observers.get(self._endpoint.address.name)) is None or not holds(
-                    observer
-                ):
-                    self._changed.clear()
-                    await self._changed.wait()
-            return observer
-        return None
+def _status_text(observer: ObserverState) -> str:
+    status = observer.report.status
+    if status is None or status.value.role is Role.UNKNOWN or status.value.term is None:
+        return f"{observer.node} has sent a status."
+    return f"{observer.node} is {status.value.role} in term {status.value.term}."
 
 
 def _failed(failure: Failure, address: Address) -> Verdict:
-    return failed(failure, server=SOURCES[address.source].reader.capabilities.server)
+    return failed(failure, server=LIVE_SOURCES[address.source].reader.capabilities.server)
 
 
 def _about_certificate(result: str, certificate: X509 | None, now_ns: int) -> Verdict:

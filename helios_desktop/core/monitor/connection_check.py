@@ -1,8 +1,6 @@
 """Tests the connection to one server step by step: which step fails, why, and what to do about it."""
 
 from collections.abc import AsyncGenerator, Callable, Sequence
-from itertools import pairwise
-from typing import Final
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.timestamps import NS
@@ -15,23 +13,12 @@ from helios_desktop.core.sources.check_results import (
     step_name,
 )
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.registry import SOURCES
-
-_REQUIRED: Final = {
-    CheckStep.DIALECT: None,
-    CheckStep.LIMIT: None,
-    CheckStep.CLOCK: CheckStep.SOCKET,
-    CheckStep.KINDS: CheckStep.SOCKET,
-}
-"""A step is skipped if the one it requires failed: by default, the one before it.
-
-Protocol and rate limit also show in REST responses.
-"""
+from helios_desktop.core.sources.registry import LIVE_SOURCES
 
 
 def check_plan(address: Address) -> Sequence[CheckStep]:
     """Return the steps of `check` for this address, in order."""
-    return SOURCES[address.source].check_plan(address)
+    return LIVE_SOURCES[address.source].check_plan(address)
 
 
 async def check(
@@ -44,27 +31,22 @@ async def check(
 ) -> AsyncGenerator[CheckResult, None]:
     """Check one gateway of `config`. Yield the result of each step as soon as it is known.
 
-    If a step fails, those that require it are skipped. Failures of the gateway and the network raise no exception. A
+    If a step fails, the later ones are skipped. Failures of the gateway and the network raise no exception. A
     caller that stops early must close the generator (`contextlib.aclosing`). That, or a cancellation, closes the
-    WebSocket safely, which takes three seconds at most.
+    connection safely, which takes three seconds at most.
 
     now_ns:          the wall clock; must never go back
-    watch_s:         how long to count messages, from when the WebSocket opens
+    watch_s:         how long to count messages after the first status
     status_within_s: how long to wait for the first status
     """
     # aiohttp takes 0.2 s to import, so it is imported after the dialog has been painted.
     from helios_desktop.core.monitor.common_check_steps import prepare_steps  # noqa: PLC0415 - see above
 
     gateway = address.host_and_port
-    failed_steps: dict[CheckStep | None, CheckStep] = {}
-    """The step because of which each one failed or was skipped."""
+    failed_step: CheckStep | None = None
     async with prepare_steps(config.endpoint(address), now_ns, watch_s=watch_s, status_s=status_within_s) as steps:
-        plan = check_plan(address)
-        previous = {step: before for before, step in pairwise(plan)}
-        for step in plan:
-            failed_step = failed_steps.get(_REQUIRED.get(step, previous.get(step)))
+        for step in check_plan(address):
             if failed_step is not None:
-                failed_steps[step] = failed_step
                 reason = f"Skipped: “{step_name(failed_step)}” failed."
                 yield CheckResult(gateway, step, Outcome.SKIPPED, 0.0, reason)
                 continue
@@ -72,5 +54,5 @@ async def check(
             found = await steps[step]()
             took_s = 0.0 if found.outcome is Outcome.SKIPPED else (now_ns() - started_ns) / NS
             if found.outcome is Outcome.FAILED:
-                failed_steps[step] = step
+                failed_step = step
             yield CheckResult(gateway, step, found.outcome, took_s, found.text, found.advice, found.cause, found.brief)

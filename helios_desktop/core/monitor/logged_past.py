@@ -9,8 +9,8 @@ from itertools import chain
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.monitor.cluster_check import hand_over, keep_logins
-from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import NO_PAST, FilesError, OnProgress
+from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.source import NO_PAST, FilesError, MemberSource, OnProgress
 from helios_desktop.core.system.tasks import Tasks
 
 
@@ -27,12 +27,13 @@ async def with_logged_past(
 
     tasks: gets the task that keeps the SSH logins for the monitor, so that the user is asked only once
     """
-    read_past = SOURCES[config.address.source].read_past
-    if read_past is None:
+    source = LIVE_SOURCES[config.address.source]
+    if not isinstance(source, MemberSource):
         raise FilesError(NO_PAST)
     async with AsyncExitStack() as logins:
         await logins.enter_async_context(keep_logins(config))
-        contents = await read_past([config.endpoint(address) for address in config.addresses], since_ns, on_progress)
+        endpoints = [config.endpoint(address) for address in config.addresses]
+        contents = await source.read_past(endpoints, since_ns, on_progress)
         tasks.start(hand_over(logins.pop_all()), "logins")
         await asyncio.sleep(0)  # a task that is cancelled before it has begun would release nothing
     rest = iter(contents.observations)

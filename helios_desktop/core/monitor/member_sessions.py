@@ -38,8 +38,8 @@ from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.retry import UnattendedRetries
-from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import Identity, SessionOptions, SourceSession
+from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
 
 READ_CREDENTIALS_NS: Final = 5 * NS
@@ -107,6 +107,11 @@ class MemberSessions:
         self._retries = UnattendedRetries()
         self._reading: asyncio.Task[None] | None = None
         self._next_reading_ns = 0
+
+    @property
+    def gateways(self) -> dict[str, GatewaySession]:
+        """The sessions with gateways, by name."""
+        return {name: session for name, session in self.by_name.items() if isinstance(session, GatewaySession)}
 
     def start(self, group: asyncio.TaskGroup) -> None:
         """Run the first sessions in `group`, and later ones until `start_no_more`."""
@@ -212,7 +217,7 @@ class MemberSessions:
 
     def _open_session(self, name: str, address: Address, node: str | None) -> SourceSession:
         self._session_ends[name] = asyncio.get_running_loop().create_future()
-        self._allowances[name] = Allowance(SOURCES[address.source].max_bytes_per_minute)
+        self._allowances[name] = Allowance(LIVE_SOURCES[address.source].max_bytes_per_minute)
         self._opened[name] = address, node, self._owner.config.credentials
         before = self._owner.state.observers.get(name)
         options = SessionOptions(
@@ -232,7 +237,7 @@ class MemberSessions:
             relay_protocols=OFFERED_PROTOCOLS if len(self._owner.config.addresses) == 1 and node is None else (),
             on_relayed=self._on_relayed,
         )
-        return SOURCES[address.source].open_session(self._owner.config.endpoint(address), options)
+        return LIVE_SOURCES[address.source].open_session(self._owner.config.endpoint(address), options)
 
     def stop(self, name: str) -> None:
         """Stop a session."""
@@ -334,8 +339,8 @@ class MemberSessions:
                 self.stop(name)
 
     def poll(self, now_ns: int) -> None:
-        """Let each session request the data that are due."""
-        for name, session in self.by_name.items():
+        """Let each session request the data that its gateway does not push."""
+        for name, session in self.gateways.items():
             observer = self._owner.state.observers.get(name)
             if observer is not None:
                 session.poll(messages_to_poll(self._owner.state, observer, now_ns))

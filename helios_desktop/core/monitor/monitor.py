@@ -63,8 +63,8 @@ from helios_desktop.core.monitor.relay import NamedCheckpoint, read_relayed
 from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError
-from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import ComparingSession, Download
+from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.source import ComparingSession, Download, MemberSource
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""
@@ -143,8 +143,7 @@ class Monitor:
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS * config.slowdown)
         self._relay = relay
-        finds_members = any(SOURCES[address.source].finds_members for address in config.addresses)
-        self._known = KnownMembers(config, folder) if folder is not None and finds_members else None
+        self._known = KnownMembers(config, folder) if folder is not None and _connects_to_members(config) else None
         self._sessions = MemberSessions(
             self,
             steady_ns=now_ns,
@@ -283,7 +282,7 @@ class Monitor:
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe to exactly these topics at every gateway, now and after each reconnect."""
         self.topics = topics
-        for session in self._sessions.by_name.values():
+        for session in self._sessions.gateways.values():
             session.subscribe(topics)
 
     def reconnect_now(self) -> None:
@@ -299,7 +298,7 @@ class Monitor:
     @property
     def can_compare_data(self) -> bool:
         """Return whether `compare_data` works with this source."""
-        return any(SOURCES[address.source].compares_data for address in self.config.addresses)
+        return _connects_to_members(self.config)
 
     async def compare_data(self) -> ComparisonResult:
         """Request the hash of the data from one member at a time, and compare the hashes.
@@ -461,7 +460,7 @@ class Monitor:
 
     async def _fetch_history(self) -> None:
         """Add what the gateway has recorded to the journal. After an error, the rest follows at the next connect."""
-        session = next(iter(self._sessions.by_name.values()))
+        session = next(iter(self._sessions.gateways.values()))
         if self._history_fetcher is None or self.history is None:
             return
         try:
@@ -565,6 +564,10 @@ class Monitor:
 
 Relay = Callable[[Monitor], Coroutine[Any, Any, None]]
 """Passes on what another process observes to the monitor, until cancelled."""
+
+
+def _connects_to_members(config: ClusterConfig) -> bool:
+    return any(isinstance(LIVE_SOURCES[address.source], MemberSource) for address in config.addresses)
 
 
 def _slices(observations: Iterator[Observation]) -> Iterator[list[Observation]]:

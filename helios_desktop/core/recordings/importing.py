@@ -13,7 +13,7 @@ from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.reprocess import RunWriter
 from helios_desktop.core.sources.registry import SOURCES
-from helios_desktop.core.sources.source import FilesError, OnProgress
+from helios_desktop.core.sources.source import FilesError, FileSource, OnProgress
 from helios_desktop.core.system.version import program_version
 
 
@@ -22,7 +22,7 @@ def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Ma
 
     paths: files, folders or archives; `-` is standard input
     """
-    read_files = next(source.read_files for source in SOURCES.values() if source.read_files is not None)
+    read_files = next(source.read_files for source in SOURCES.values() if isinstance(source, FileSource))
     last = (0, 0)
 
     def report(done: int, total: int) -> None:

@@ -15,7 +15,7 @@ from helios_desktop.core.sources.net.address import (
     split_location,
     ssh_address,
 )
-from helios_desktop.core.sources.registry import SOURCES, source_of_scheme
+from helios_desktop.core.sources.registry import LIVE_SOURCES, source_of_scheme
 
 _SCHEMES: Final[dict[str, Scheme]] = {"http": "http", "ws": "http", "https": "https", "wss": "https"}
 
@@ -28,7 +28,7 @@ _EXPLICIT_SCHEME: Final = re.compile(r"([A-Za-z][A-Za-z0-9+.-]*)://")
 
 _SECRET_KEY: Final = re.compile(r"(?:^|[?&;#])(?:access_)?(?:token|password|passwd|secret|jwt)=", re.IGNORECASE)
 
-_API_PATHS: Final = tuple(path for source in SOURCES.values() for path in source.api_paths)
+_API_PATHS: Final = tuple(path for source in LIVE_SOURCES.values() for path in source.api_paths)
 """Users copy these together with the address, so they are removed."""
 
 _SEPARATORS: Final = re.compile(r"[\s,]+")

@@ -1,6 +1,6 @@
 """The steps of a connection check, and their results. `monitor/connection_check.py` runs them."""
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from enum import StrEnum
 from typing import Final
 
@@ -17,20 +17,16 @@ STATUS_WITHIN_S: Final = 12.0
 
 
 class CheckStep(StrEnum):
-    """The steps of all sources. `Source.check_plan` says which of them apply, and in which order."""
+    """The steps of all sources. `LiveSource.check_plan` says which of them apply, and in which order."""
 
     ADDRESS = "address"
     TLS = "tls"
-    HTTP = "http"
     LOGIN = "login"
-    CREDENTIALS = "credentials"
-    ADMIN = "admin"
     SOCKET = "socket"
     STATUS = "status"
     DIALECT = "dialect"
     CLOCK = "clock"
     KINDS = "kinds"
-    LIMIT = "limit"
     CLIENT_CERTIFICATE = "client_certificate"
     SSH_LOGIN = "ssh_login"
     SUDO = "sudo"
@@ -43,16 +39,12 @@ class CheckStep(StrEnum):
 _NAMES: Final = {
     CheckStep.ADDRESS: "Address",
     CheckStep.TLS: "TLS",
-    CheckStep.HTTP: "HTTP",
-    CheckStep.LOGIN: "Login path",
-    CheckStep.CREDENTIALS: "Credentials",
-    CheckStep.ADMIN: "Administrator",
+    CheckStep.LOGIN: "Login",
     CheckStep.SOCKET: "WebSocket",
     CheckStep.STATUS: "First status",
     CheckStep.DIALECT: "Protocol",
     CheckStep.CLOCK: "Clock",
     CheckStep.KINDS: "Message types",
-    CheckStep.LIMIT: "Rate limit",
     CheckStep.CLIENT_CERTIFICATE: "Client certificate",
     CheckStep.SSH_LOGIN: "SSH login",
     CheckStep.SUDO: "sudo",
@@ -67,7 +59,7 @@ class Outcome(StrEnum):
     """How a step ended."""
 
     OK = "ok"
-    FAILED = "failed"  # the steps that require it are skipped
+    FAILED = "failed"  # the later steps are skipped
     SKIPPED = "skipped"
     NOTE = "note"  # a warning: the other steps can still succeed
 
@@ -123,10 +115,10 @@ def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Verdict:
     return Verdict(Outcome.NOTE, text, advice, cause)
 
 
-def failed(failure: Failure, advice: str = "", server: str = SERVER) -> Verdict:
-    """Return the finding of a step that failed. `advice` replaces the usual next step; see `explain` for `server`."""
+def failed(failure: Failure, server: str = SERVER) -> Verdict:
+    """Return the finding of a step that failed. See `explain` for `server`."""
     explanation = explain(failure.cause, failure.detail, server)
-    return Verdict(Outcome.FAILED, explanation.sentence, advice or explanation.next_step, failure.cause)
+    return Verdict(Outcome.FAILED, explanation.sentence, explanation.next_step, failure.cause)
 
 
 def step_name(step: CheckStep) -> str:
@@ -137,18 +129,5 @@ def step_name(step: CheckStep) -> str:
 RunStep = Callable[[], Awaitable[Verdict]]
 
 
-Steps = Sequence[tuple[CheckStep, RunStep]]
+Steps = Mapping[CheckStep, RunStep]
 """How to run each step."""
-
-
-class CheckOptions(Struct, frozen=True):
-    """How a source runs its steps.
-
-    now_ns:       the wall clock; must never go back
-    watch_s:      how long to count messages
-    status_s:     how long to wait for the first status
-    """
-
-    now_ns: Callable[[], int]
-    watch_s: float
-    status_s: float

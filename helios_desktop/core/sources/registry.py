@@ -3,13 +3,16 @@
 from typing import Final
 
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.sources.etcd import ETCD, ETCD_LOGS
+from helios_desktop.core.sources.etcd import ETCD
+from helios_desktop.core.sources.etcd_logs import ETCD_LOGS
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
-from helios_desktop.core.sources.source import Source
+from helios_desktop.core.sources.source import LiveSource, Source
 
 SOURCES: Final[dict[str, Source]] = {source.name: source for source in (HELIOS, ETCD, ETCD_LOGS)}
+LIVE_SOURCES: Final = {name: source for name, source in SOURCES.items() if isinstance(source, LiveSource)}
+"""By `Address.source`."""
 
 read_frame: Final = decode
 """Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""
@@ -22,6 +25,7 @@ def is_message(observation: Observation) -> bool:
     return observation.kind in {Kind.FRAME, Kind.LOG}
 
 
-def source_of_scheme(scheme: str) -> Source | None:
+def source_of_scheme(scheme: str) -> LiveSource | None:
     """Return the source that has a scheme of its own, such as `etcd`, or `etcds` for TLS; otherwise None."""
-    return next((source for name, source in SOURCES.items() if name and scheme.lower() in {name, f"{name}s"}), None)
+    name = scheme.lower().removesuffix("s")
+    return LIVE_SOURCES.get(name) if name else None

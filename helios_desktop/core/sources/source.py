@@ -1,7 +1,13 @@
 """What a source is: a kind of cluster that can be watched. `registry.py` lists all of them.
 
-A source has a folder of its own. Its sessions connect to the cluster and produce observations; its reader turns them
-into the report of a member (`core/model/report.py`), live and in a replay alike.
+A source has a folder of its own. It produces observations; its reader turns them into the report of a member
+(`core/model/report.py`), live and in a replay alike. Each class below states what all sources of its kind guarantee:
+
+    Source               a name and a reader
+      FileSource         reads files: etcd's logs
+      LiveSource         has addresses, sessions and a connection check
+        GatewaySource    connects to a service in front of the cluster: Helios
+        MemberSource     connects to the members themselves: etcd
 """
 
 import random
@@ -14,14 +20,14 @@ from typing import Any, Final, Protocol, runtime_checkable
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.check_results import CheckOptions, CheckStep, Steps
+from helios_desktop.core.sources.check_results import CheckStep, Steps
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.reader import Reader
 
 Download = Callable[[int, int, Path], Awaitable[bool]]
-"""`SourceSession.download_recording`"""
+"""`GatewaySession.download_recording`"""
 MAX_RECORDING_NS: Final = 3600 * 1_000_000_000
 """The longest part that a gateway sends at once."""
 STANDARD_INPUT: Final = Path("-")
@@ -81,18 +87,6 @@ class SourceSession(Protocol):
     async def run(self) -> None:
         """Connect, and reconnect after failures, until cancelled or stopped. May be called once."""
 
-    def subscribe(self, topics: frozenset[Topic]) -> None:
-        """Subscribe to exactly these topics, if the source has topics."""
-
-    def poll(self, messages: frozenset[type[Body]]) -> None:
-        """Poll exactly these types of messages, if the source does not decide that by itself."""
-
-    async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
-        """Write what the server recorded in that time to a new file. Return False if that is nothing.
-
-        Raises `CallError`, and OSError if the file cannot be written.
-        """
-
     def reconnect_now(self) -> None:
         """Connect now: skip a backoff, and retry what was rejected."""
 
@@ -104,6 +98,23 @@ class SourceSession(Protocol):
 
     def stop(self) -> None:
         """Disconnect permanently: `run` returns soon."""
+
+
+@runtime_checkable
+class GatewaySession(SourceSession, Protocol):
+    """A session with a gateway, which pushes the messages of the topics that are subscribed to."""
+
+    def subscribe(self, topics: frozenset[Topic]) -> None:
+        """Subscribe to exactly these topics, now and after each reconnect."""
+
+    def poll(self, messages: frozenset[type[Body]]) -> None:
+        """Poll exactly these types of messages, which the gateway does not push."""
+
+    async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
+        """Write what the server recorded in that time to a new file. Return False if that is nothing.
+
+        Raises `CallError`, and OSError if the file cannot be written.
+        """
 
 
 @runtime_checkable
@@ -158,40 +169,70 @@ OnProgress = Callable[[int, int], None]
 """Takes how many bytes were read, and how many there are, or 0 if that is unknown. It may raise to cancel."""
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, kw_only=True)
 class Source:
-    """A kind of cluster.
+    """A kind of observations.
 
-    name:          the scheme of its addresses, which use TLS if it ends in an additional “s”; "" for Helios gateways
-    open_session:  prepares a session; its `run` connects
-    reader:        translates what its sessions observe
-    default_port:  if an address has none
-    api_paths:     users copy these together with an address, so they are removed from it
-    check_plan:    returns the steps of the connection check for an address, in order
-    check_steps:   runs those that `monitor/common_check_steps.py` does not have, or replaces them
-    open_download: signs in to download what a server has recorded, without a session. Raises `CallError`
-    needs_login:   whether nothing works without a password or token
-    local_access:  takes the environment, and whether to search the files of this machine, too
-    compares_data: its sessions are `ComparingSession`s
-    max_bytes_per_minute: what one server can add to the journal. An etcd member in an incident adds a tenth of this
-    finds_members: its sessions call `on_members`, and respect `earlier`
-    read_files:    blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`
-    read_past:     reads the logs of the servers from a time until now, and ends by closing an observer. There can be
-                   no observation at all. Raises `FilesError`
+    name:   identifies the source in recordings, so it must never change
+    reader: translates its observations
     """
 
     name: str
+    reader: Reader[Any]
+
+
+@dataclass(frozen=True, kw_only=True)
+class FileSource(Source):
+    """A source that knows only the past, from files.
+
+    read_files: blocks while it reads files, folders or archives; `-` is standard input. Raises `FilesError`
+    """
+
+    read_files: Callable[[Sequence[Path], OnProgress], FileContents]
+
+
+@dataclass(frozen=True, kw_only=True)
+class LiveSource(Source):
+    """A kind of server. Its name is the scheme of its addresses, with an additional “s” for TLS; "" for Helios.
+
+    open_session:         prepares a session; its `run` connects
+    check_plan:           returns the steps of the connection check for an address, in order
+    needs_login:          whether nothing works without a password or token
+    max_bytes_per_minute: what one server can add to the journal
+    default_port:         for an address with this scheme and without a port
+    api_paths:            users copy these together with an address, so they are removed from it
+    """
+
     open_session: Callable[[Endpoint, SessionOptions], SourceSession]
-    reader: Reader[Any] = field(kw_only=True)
-    check_plan: Callable[[Address], Sequence[CheckStep]] = field(kw_only=True)
+    check_plan: Callable[[Address], Sequence[CheckStep]]
+    needs_login: bool
+    max_bytes_per_minute: int
     default_port: int = 0
     api_paths: tuple[str, ...] = ()
-    check_steps: Callable[[Endpoint, CheckOptions], AbstractAsyncContextManager[Steps]] | None = None
-    open_download: Callable[[Endpoint], AbstractAsyncContextManager[Download]] | None = None
-    needs_login: bool = True
-    local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]] | None = None
-    compares_data: bool = False
-    max_bytes_per_minute: int = 2_000_000
-    finds_members: bool = False
-    read_files: Callable[[Sequence[Path], OnProgress], FileContents] | None = None
-    read_past: Callable[[Sequence[Endpoint], int, OnProgress], Awaitable[FileContents]] | None = None
+
+
+@dataclass(frozen=True, kw_only=True)
+class GatewaySource(LiveSource):
+    """A source whose servers are services in front of the cluster.
+
+    open_download: signs in to download what a gateway has recorded, without a session. Raises `CallError`
+    """
+
+    open_session: Callable[[Endpoint, SessionOptions], GatewaySession]
+    open_download: Callable[[Endpoint], AbstractAsyncContextManager[Download]]
+
+
+@dataclass(frozen=True, kw_only=True)
+class MemberSource(LiveSource):
+    """A source whose servers are the members themselves. Its sessions call `on_members`, and respect `earlier`.
+
+    ssh_check_steps: yields the steps of the connection check that lead to a member with an `ssh://` address
+    local_access:    takes the environment, and whether to search the files of this machine, too
+    read_past:       reads the logs of the members from a time until now, and ends by closing an observer. There can
+                     be no observation at all. Raises `FilesError`
+    """
+
+    open_session: Callable[[Endpoint, SessionOptions], ComparingSession]
+    ssh_check_steps: Callable[[Endpoint], AbstractAsyncContextManager[Steps]]
+    local_access: Callable[[Mapping[str, str], bool], Awaitable[LocalAccess]]
+    read_past: Callable[[Sequence[Endpoint], int, OnProgress], Awaitable[FileContents]]

@@ -103,7 +103,7 @@ async def test_check_uses_ascii_signs_without_utf_8(run: Run) -> None:
     results = [
         passed(CheckStep.ADDRESS),
         CheckResult(ONE, CheckStep.TLS, Outcome.SKIPPED, 0.0, "No."),
-        failing(CheckStep.HTTP, Cause.TIMEOUT),
+        failing(CheckStep.LOGIN, Cause.TIMEOUT),
     ]
     await run(ScriptedCheck({ONE: results}), [ONE], out, OutputStream())
     assert [line[0] for line in out.getvalue().splitlines()[1:4]] == ["+", "-", "x"]
@@ -143,7 +143,7 @@ async def test_all_gateways_are_checked_and_first_failure_sets_exit_code(run: Ru
     out = OutputStream()
     script = ScriptedCheck(
         {
-            ONE: [passed(CheckStep.ADDRESS), failing(CheckStep.ADMIN, Cause.NOT_ADMIN)],
+            ONE: [passed(CheckStep.ADDRESS), failing(CheckStep.SOCKET, Cause.NOT_ADMIN)],
             TWO: [failing(CheckStep.ADDRESS, Cause.REFUSED, TWO)],
         }
     )
@@ -156,11 +156,11 @@ async def test_all_gateways_are_checked_and_first_failure_sets_exit_code(run: Ru
 @pytest.mark.parametrize(
     ("result", "code"),
     [
-        (passed(CheckStep.LIMIT), ExitCode.SUCCESS),
+        (passed(CheckStep.KINDS), ExitCode.SUCCESS),
         (CheckResult(ONE, CheckStep.CLOCK, Outcome.NOTE, 0.0, "It is late."), ExitCode.SUCCESS),
         (failing(CheckStep.LOGIN, Cause.PLAIN_TEXT), ExitCode.USAGE),
         (failing(CheckStep.TLS, Cause.TLS), ExitCode.CANNOT_CONNECT),
-        (failing(CheckStep.CREDENTIALS, Cause.BAD_CREDENTIALS), ExitCode.CREDENTIALS_REFUSED),
+        (failing(CheckStep.LOGIN, Cause.BAD_CREDENTIALS), ExitCode.CREDENTIALS_REFUSED),
         (failing(CheckStep.SOCKET, Cause.NOT_ADMIN), ExitCode.NOT_ADMIN),
         (failing(CheckStep.STATUS, Cause.HUB_NOT_RUNNING), ExitCode.NO_STATUS),
         (failing(CheckStep.STATUS, Cause.SERVER_CLOSED), ExitCode.NO_STATUS),

@@ -36,7 +36,7 @@ from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, STATUS
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
 from tests.tools.benchmarks.store_server import guide_message
@@ -61,9 +61,6 @@ class IdleSession:
             await asyncio.Event().wait()
         finally:
             self.is_running = False
-
-    def poll(self, _messages: object) -> None:
-        """Do nothing."""
 
     def stop(self) -> None:
         """Do nothing."""
@@ -106,7 +103,7 @@ class Watched:
 async def watched(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Watched]:
     """A running monitor, whose first member is connected."""
     watched = Watched()
-    monkeypatch.setitem(SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
+    monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
     async with in_background(watched.monitor.run(), "monitor"):
         await asyncio.sleep(0)
         live = ConnectionChange(Phase.LIVE, source="etcd")
@@ -198,7 +195,7 @@ async def test_stop_just_after_a_member_sent_too_much_reports_no_error(monkeypat
     asyncio.get_running_loop().set_exception_handler(lambda _loop, context: errors.append(context))
     for turns in range(4):
         watched = Watched()
-        monkeypatch.setitem(SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
+        monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
         async with in_background(watched.monitor.run(), "monitor"):
             while not (watched.sessions and watched.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
                 await asyncio.sleep(0)

@@ -3,7 +3,6 @@
 import asyncio
 import base64
 import json
-import re
 import socket
 import ssl
 import time
@@ -31,8 +30,6 @@ from tests.trust import trusting
 
 ADMIN = Credentials("admin", "admin123")
 STATUS_PATH = "/admin/cluster/status"
-INDEPENDENT = {CheckStep.DIALECT, CheckStep.LIMIT}
-"""These steps require no other step."""
 
 
 async def checked(
@@ -93,28 +90,20 @@ async def gateway() -> AsyncIterator[RealGateway]:
 
 async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> None:
     results = await checked(gateway.url)
-    assert outcomes(results) == ".s.........."
+    assert outcomes(results) == ".s......"
     assert "127.0.0.1 is open" in results[CheckStep.ADDRESS].text
-    assert "/api/v1/auth/login" in results[CheckStep.LOGIN].text
-    assert "token lifetime unknown, assuming 15\xa0min" in results[CheckStep.CREDENTIALS].text
-    assert "node-1: Leader in term 1" in results[CheckStep.STATUS].text
+    assert results[CheckStep.LOGIN].text == "Signed in at /api/v1/auth/login."
+    assert results[CheckStep.STATUS].text == "node-1 is leader in term 1."
     assert "Helios gateway;" in results[CheckStep.DIALECT].text
     assert "status 1, status_update" in results[CheckStep.KINDS].text
     assert results[CheckStep.KINDS].took_s > 0
-    assert results[CheckStep.LIMIT].text == "No request was limited."
-    assert gateway.calls == [
-        f"GET {STATUS_PATH} 401",
-        "POST /api/v1/auth/login 200",
-        f"GET {STATUS_PATH} 200",
-        "GET /ws/cluster 101",
-    ]
+    assert gateway.calls[:2] == ["POST /api/v1/auth/login 200", "GET /ws/cluster 101"]
 
 
 async def test_own_gateway_is_recognised() -> None:
     async with embedded_gateway(seed=7) as own:
         results = await checked(own.url, Credentials(own.username, own.password))
-    assert outcomes(results) == ".s.........."
-    assert "token (JWT) valid for" in results[CheckStep.CREDENTIALS].text
+    assert outcomes(results) == ".s......"
     assert "Recorder or demo server" in results[CheckStep.DIALECT].text
 
 
@@ -122,27 +111,32 @@ async def test_gateway_without_a_status_over_rest_has_no_warnings(monkeypatch: p
     monkeypatch.setattr(AdminRoutes, "add_to", lambda *_: None)  # as in front of a real cluster
     async with embedded_gateway(seed=7) as own:
         results = await checked(own.url, Credentials(own.username, own.password))
-    assert outcomes(results) == ".s...s......"
+    assert outcomes(results) == ".s......"
 
 
-async def test_wrong_password_fails_the_credentials_step(gateway: RealGateway) -> None:
+async def test_wrong_password_fails_the_login_step(gateway: RealGateway) -> None:
     results = await checked(gateway.url, Credentials("admin", "not-the-password"))
-    assert outcomes(results) == ".s..Fssssss."
-    assert results[CheckStep.CREDENTIALS].cause is Cause.BAD_CREDENTIALS
-    assert "Invalid credentials" in results[CheckStep.CREDENTIALS].text
-    assert "“Credentials” failed" in results[CheckStep.SOCKET].text
-    assert gateway.calls[-1] == "POST /api/v1/auth/login 401"
+    assert outcomes(results) == ".sFsssss"
+    assert results[CheckStep.LOGIN].cause is Cause.BAD_CREDENTIALS
+    assert "Invalid credentials" in results[CheckStep.LOGIN].text
+    assert "“Login” failed" in results[CheckStep.SOCKET].text
+    assert gateway.calls == ["POST /api/v1/auth/login 401"]
 
 
-async def test_user_without_admin_role_fails_the_admin_step(gateway: RealGateway) -> None:
+async def test_password_is_tested_although_there_is_a_valid_token(gateway: RealGateway) -> None:
+    results = await checked(gateway.url, Credentials("admin", "not-the-password", gateway.accounts.make_token("admin")))
+    assert results[CheckStep.LOGIN].cause is Cause.BAD_CREDENTIALS
+
+
+async def test_user_without_admin_role_fails_the_websocket_step(gateway: RealGateway) -> None:
     results = await checked(gateway.url, Credentials("viewer", "viewer123"))
-    assert outcomes(results) == ".s...Fsssss."
-    assert results[CheckStep.ADMIN].cause is Cause.NOT_ADMIN
+    assert outcomes(results) == ".s.Fssss"
+    assert results[CheckStep.SOCKET].cause is Cause.NOT_ADMIN
 
 
 async def test_saved_login_path_is_tried_first(gateway: RealGateway) -> None:
     results = await checked(gateway.url, login_path="/api/auth/login")
-    assert results[CheckStep.LOGIN].text.startswith("/api/v1/auth/login ")
+    assert results[CheckStep.LOGIN].text.endswith(" /api/v1/auth/login.")
     assert [call for call in gateway.calls if "login" in call] == [
         "POST /api/auth/login 404",
         "POST /api/v1/auth/login 200",
@@ -152,42 +146,36 @@ async def test_saved_login_path_is_tried_first(gateway: RealGateway) -> None:
 async def test_stopped_hub_is_reported_after_the_status_timeout(gateway: RealGateway) -> None:
     gateway.mode = Mode.HUB_OFF
     results = await checked(gateway.url, status_within_s=1.0)
-    assert outcomes(results) == ".s.....F.nn."
+    assert outcomes(results) == ".s..Fsss"
     assert results[CheckStep.STATUS].cause is Cause.HUB_NOT_RUNNING
     assert results[CheckStep.STATUS].took_s >= 1.0
-    assert "Helios gateway;" in results[CheckStep.DIALECT].text, "a status over REST shows the protocol"
 
 
 @pytest.mark.parametrize("mode", [Mode.RAFT_OFF, Mode.RAFT_DISABLED])
 async def test_disabled_raft_is_reported_without_waiting_for_the_timeout(mode: Mode) -> None:
     async with RealGateway(mode=mode) as gateway:
         results = await checked(gateway.url)
-    assert outcomes(results) == ".s...n.Fs..."
-    assert "Raft is not enabled" in results[CheckStep.ADMIN].text
+    assert outcomes(results) == ".s..Fsss"
     assert results[CheckStep.STATUS].cause is Cause.RAFT_NOT_ENABLED
     assert results[CheckStep.STATUS].took_s < 60.0
-    assert "pong" in results[CheckStep.KINDS].text
 
 
 @pytest.mark.parametrize(
-    ("status", "signs", "cause"),
-    [
-        (success({"node_id": "node1"}), ".s.....F....", Cause.STATUS_BY_REST),
-        (failure(500, "something else"), ".s...n.Fs...", Cause.NO_STATUS),
-    ],
+    ("status", "cause"),
+    [(success({"node_id": "node1"}), Cause.STATUS_BY_REST), (failure(500, "something else"), Cause.NO_STATUS)],
 )
-async def test_missing_status_has_the_cause_found_over_rest(status: StubResponse, signs: str, cause: Cause) -> None:
+async def test_missing_status_has_the_cause_found_over_rest(status: StubResponse, cause: Cause) -> None:
     async with RealGateway(mode=Mode.RAFT_DISABLED) as gateway:
         gateway.rest[STATUS_PATH] = status
         results = await checked(gateway.url, status_within_s=1.0)
-    assert outcomes(results) == signs
+    assert outcomes(results) == ".s..Fsss"
     assert results[CheckStep.STATUS].cause is cause
 
 
 async def test_gateway_plugin_that_blocks_websockets_is_reported(gateway: RealGateway) -> None:
     gateway.mode = Mode.PLUGIN
     results = await checked(gateway.url)
-    assert outcomes(results) == ".s....Fs.ss."
+    assert outcomes(results) == ".s.Fssss"
     assert results[CheckStep.SOCKET].cause is Cause.SOCKET_BLOCKED
     assert "http.Hijacker" in results[CheckStep.SOCKET].text
     assert "skip_paths" in results[CheckStep.SOCKET].advice
@@ -207,45 +195,36 @@ async def test_proxy_that_blocks_websockets_is_reported(
     monkeypatch.setattr(client, "REQUEST_TIMEOUT_S", 3.0)
     gateway.mode = mode
     results = await checked(gateway.url)
-    assert outcomes(results) == ".s....Fs.ss."
+    assert outcomes(results) == ".s.Fssss"
     assert results[CheckStep.SOCKET].cause is Cause.SOCKET_BLOCKED
-    assert "a proxy or firewall" in results[CheckStep.SOCKET].text
     assert detail in results[CheckStep.SOCKET].text
     assert "proxy" in results[CheckStep.SOCKET].advice
-
-
-async def test_rate_limit_is_a_warning_and_the_websocket_is_still_tried(gateway: RealGateway) -> None:
-    gateway.rest[STATUS_PATH] = failure(429, "Rate limit exceeded")
-    results = await checked(gateway.url)
-    assert outcomes(results) == ".s...n.....n"
-    assert "429" in results[CheckStep.LIMIT].text
-    assert gateway.calls.count(f"GET {STATUS_PATH} 429") == 1, "there are no extra requests"
 
 
 async def test_given_token_is_used_without_login(gateway: RealGateway) -> None:
     token = gateway.accounts.make_token("admin")
     results = await checked(gateway.url, Credentials(token=token))
-    assert outcomes(results) == ".s.s........"
-    assert "Using the given token" in results[CheckStep.CREDENTIALS].text
+    assert outcomes(results) == ".s......"
+    assert "Using the given token" in results[CheckStep.LOGIN].text
     assert not any("login" in call for call in gateway.calls)
     gateway.accounts.revoke(token)
     results = await checked(gateway.url, Credentials(token=token))
-    assert outcomes(results) == ".s.s.Fsssss."
-    assert results[CheckStep.ADMIN].cause is Cause.BAD_CREDENTIALS
+    assert outcomes(results) == ".s.Fssss"
+    assert results[CheckStep.SOCKET].cause is Cause.BAD_CREDENTIALS
 
 
 async def test_expired_jwt_is_a_warning(gateway: RealGateway) -> None:
     claims = base64.urlsafe_b64encode(json.dumps({"exp": time.time() - 3600}).encode()).rstrip(b"=").decode()
     results = await checked(gateway.url, Credentials(token=f"header.{claims}.signature"))
-    assert results[CheckStep.CREDENTIALS].outcome is Outcome.NOTE
-    assert "expired 1\xa0h" in results[CheckStep.CREDENTIALS].text
-    assert results[CheckStep.ADMIN].cause is Cause.BAD_CREDENTIALS
+    assert results[CheckStep.LOGIN].outcome is Outcome.NOTE
+    assert "expired 1\xa0h" in results[CheckStep.LOGIN].text
+    assert results[CheckStep.SOCKET].cause is Cause.BAD_CREDENTIALS
 
 
 async def test_missing_credentials_are_reported(gateway: RealGateway) -> None:
     results = await checked(gateway.url, Credentials())
-    assert outcomes(results) == ".s.sFssssss."
-    assert "No username or token given" in results[CheckStep.CREDENTIALS].text
+    assert outcomes(results) == ".sFsssss"
+    assert "No username or token given" in results[CheckStep.LOGIN].text
 
 
 async def test_clock_skew_is_a_warning(gateway: RealGateway) -> None:
@@ -268,7 +247,7 @@ async def test_gateway_that_stops_during_the_check_is_reported(gateway: RealGate
         if result.step is CheckStep.CLOCK:
             stopping = asyncio.create_task(gateway.stop())
     assert (results[CheckStep.KINDS].outcome, results[CheckStep.KINDS].cause) == (Outcome.NOTE, Cause.SERVER_CLOSED)
-    assert re.search(r"status(_update)? 1", results[CheckStep.KINDS].text), "either may come first"
+    assert "status" in results[CheckStep.KINDS].text
     await stopping
 
 
@@ -290,17 +269,17 @@ async def test_closing_the_check_closes_its_websocket_safely() -> None:
                 if result.step is CheckStep.SOCKET:
                     break
         await gateway.until(lambda: not gateway.sockets)
-        assert gateway.calls[-1] == "GET /ws/cluster 101"
+        assert "GET /ws/cluster 101" in gateway.calls
 
 
 @pytest.mark.parametrize("mode", [Mode.SUCCESS, Mode.HUB_OFF])
 async def test_cancelled_check_leaves_no_connection_open(mode: Mode) -> None:
     async with RealGateway(mode=mode, first_status_s=0.3) as gateway:
         await checked(gateway.url, status_within_s=1.0)
-        for calls in range(1, 5):
+        for calls in range(1, 3):
             gateway.calls.clear()
             running = asyncio.create_task(checked(gateway.url, watch_s=20.0))
-            await gateway.until(lambda: len(gateway.calls) == calls)  # noqa: B023 - awaited at once
+            await gateway.until(lambda: len(gateway.calls) >= calls)  # noqa: B023 - awaited at once
             running.cancel()
             with pytest.raises(asyncio.CancelledError):
                 await running
@@ -311,11 +290,9 @@ async def test_connection_refused_skips_the_other_steps() -> None:
     with socket.socket() as unused:
         unused.bind(("127.0.0.1", 0))
         results = await checked(f"127.0.0.1:{unused.getsockname()[1]}")
-    assert outcomes(results) == "Fsssssssssss"
+    assert outcomes(results) == "Fsssssss"
     assert results[CheckStep.ADDRESS].cause is Cause.REFUSED
-    assert all(
-        "“Address” failed" in results[step].text for step in CHECK_PLAN if step not in {CheckStep.ADDRESS, *INDEPENDENT}
-    )
+    assert all("“Address” failed" in results[step].text for step in CHECK_PLAN[1:])
 
 
 async def test_unknown_host_is_reported() -> None:
@@ -326,9 +303,9 @@ async def test_unknown_host_is_reported() -> None:
 async def test_password_is_not_sent_unencrypted(monkeypatch: pytest.MonkeyPatch, gateway: RealGateway) -> None:
     monkeypatch.setattr("helios_desktop.core.sources.net.address.Address.is_loopback", False)
     results = await checked(gateway.url)
-    assert outcomes(results) == ".s.Fsssssss."
+    assert outcomes(results) == ".sFsssss"
     assert results[CheckStep.LOGIN].cause is Cause.PLAIN_TEXT
-    assert gateway.calls == [f"GET {STATUS_PATH} 401"]
+    assert gateway.calls == []
 
 
 @asynccontextmanager
@@ -345,7 +322,7 @@ async def encrypted(*, days: int = 365) -> AsyncIterator[tuple[RealGateway, Tls]
 async def test_tls_step_describes_the_certificate() -> None:
     async with encrypted() as (gateway, tls):
         results = await checked(gateway.url, tls=tls)
-    assert outcomes(results) == "............"
+    assert outcomes(results) == "........"
     text = results[CheckStep.TLS].text
     assert "TLSv1.3 with a trusted certificate: gw-7, issued by " in text
     assert "valid for 365\xa0d" in text
@@ -354,7 +331,7 @@ async def test_tls_step_describes_the_certificate() -> None:
 async def test_certificate_that_expires_soon_is_a_warning() -> None:
     async with encrypted(days=3) as (gateway, tls):
         results = await checked(gateway.url, tls=tls)
-    assert outcomes(results) == ".n.........."
+    assert outcomes(results) == ".n......"
     assert "valid for 3\xa0d" in results[CheckStep.TLS].text
     assert "Renew" in results[CheckStep.TLS].advice
 
@@ -362,7 +339,7 @@ async def test_certificate_that_expires_soon_is_a_warning() -> None:
 async def test_certificate_of_unknown_authority_is_not_trusted() -> None:
     async with encrypted() as (gateway, _trusting), encrypted() as (_other, trusting_another):
         results = await checked(gateway.url, tls=trusting_another)
-        assert outcomes(results) == ".Fssssssssss"
+        assert outcomes(results) == ".Fssssss"
         assert results[CheckStep.TLS].cause is Cause.TLS
         assert "certificate not trusted" in results[CheckStep.TLS].text
         assert gateway.calls == []
@@ -370,12 +347,12 @@ async def test_certificate_of_unknown_authority_is_not_trusted() -> None:
 
 async def test_https_to_a_plain_http_port_fails_the_tls_step(gateway: RealGateway) -> None:
     results = await checked(gateway.url.replace("http", "https"))
-    assert outcomes(results) == ".Fssssssssss"
+    assert outcomes(results) == ".Fssssss"
     assert "does not use TLS" in results[CheckStep.TLS].text
 
 
-async def test_http_to_a_tls_port_fails_the_http_step() -> None:
+async def test_http_to_a_tls_port_fails_the_login_step() -> None:
     async with encrypted() as (gateway, _trusting):
         results = await checked(gateway.url.replace("https", "http"))
-    assert outcomes(results) == ".sFsssssssss"
-    assert "https://" in results[CheckStep.HTTP].advice
+    assert outcomes(results) == ".sFsssss"
+    assert "https://" in results[CheckStep.LOGIN].advice

@@ -115,7 +115,7 @@ async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(benc
     bench.fill()
     bench.form.name.setText("prod")
     bench.dialog.accept()
-    bench.answer(0, CheckStep.CREDENTIALS, Cause.BAD_CREDENTIALS)
+    bench.answer(0, CheckStep.LOGIN, Cause.BAD_CREDENTIALS)
     await bench.end(until)
     assert bench.test.verdict.title.text() == "Login failed"
     assert bench.dialog.focusWidget() is bench.form.password

@@ -135,7 +135,7 @@ async def test_connection_test_lists_its_steps(
 ) -> None:
     async def check(_config: ClusterConfig, address: Address, **_more: object) -> AsyncIterator[CheckResult]:
         yield CheckResult(address.name, CheckStep.ADDRESS, Outcome.OK, 0.1, "Found.")
-        yield CheckResult(address.name, CheckStep.HTTP, Outcome.FAILED, 0.1, "Refused.", "Start it.")
+        yield CheckResult(address.name, CheckStep.LOGIN, Outcome.FAILED, 0.1, "Refused.", "Start it.")
 
     monkeypatch.setattr(node_details, "check", check)
     page = page_of(qtbot, live, "node1")

@@ -341,7 +341,7 @@ SHOWN: Final = (
     *(
         Panel(DIALOGS, f"Connect, {name}", ConnectDialog, _tested(*test), frozenset({"refused"}))
         for name, test in {
-            "wrong password": (PROFILES[-1], CheckStep.CREDENTIALS, Cause.BAD_CREDENTIALS, "401"),
+            "wrong password": (PROFILES[-1], CheckStep.LOGIN, Cause.BAD_CREDENTIALS, "401"),
             "etcd": (_ETCD, CheckStep.CLIENT_CERTIFICATE, Cause.TLS, "the server requires a client certificate"),
             "SSH": (_OVER_SSH, CheckStep.SSH_LOGIN, Cause.SSH_UNREACHABLE, "No route to host"),
         }.items()

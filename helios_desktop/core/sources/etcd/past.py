@@ -76,7 +76,7 @@ class _Machine:
 
 
 async def read_past(endpoints: Sequence[Endpoint], since_ns: int, on_progress: OnProgress) -> FileContents:
-    """See `Source.read_past`."""
+    """See `MemberSource.read_past`."""
     if not any(one.address.is_ssh or has_log_here(one.address) for one in endpoints):
         raise FilesError(NO_PAST)
     done = 0

@@ -10,12 +10,10 @@ import logging
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
-from pathlib import Path
 from typing import Final
 
 import msgspec
 
-from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -26,7 +24,6 @@ from helios_desktop.core.model.observation import (
     connection_observation,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.etcd.certificate_watch import CertificateWatch
 from helios_desktop.core.sources.etcd.etcdctl import with_user
 from helios_desktop.core.sources.etcd.front import list_of_seen, member_behind, read_from
@@ -182,16 +179,6 @@ class EtcdSession:
         if self._is_behind_front:
             raise CallError(Failure(Cause.UNREACHABLE, "a load balancer or proxy chooses the member"))
         return self._link.client
-
-    def subscribe(self, topics: frozenset[Topic]) -> None:
-        """Do nothing: etcd has no topics."""
-
-    def poll(self, messages: frozenset[type[Body]]) -> None:
-        """Do nothing: this session decides itself what to request."""
-
-    async def download_recording(self, _since_ns: int, _until_ns: int, _path: Path) -> bool:
-        """Return False: etcd records nothing."""
-        return False
 
     def reconnect_now(self) -> None:
         """Poll now, also after a rejection."""

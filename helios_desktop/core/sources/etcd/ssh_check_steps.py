@@ -54,7 +54,7 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
 
     try:
         steps = {CheckStep.SSH_LOGIN: log_in, CheckStep.SUDO: try_sudo, CheckStep.LAYOUT: find_layout}
-        yield [(step, _catching(run)) for step, run in steps.items()]
+        yield {step: _catching(run) for step, run in steps.items()}
     finally:
         await route.close()
 

@@ -45,7 +45,7 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
 
 
 def contents_since(files: Sequence[LogFile], known: Mapping[str, str], since_ns: int) -> FileContents:
-    """Return the past of a running cluster, as `Source.read_past` does. For `known`, see `read_history`."""
+    """Return the past of a running cluster, as `MemberSource.read_past` does. For `known`, see `read_history`."""
     histories = [one for one in read_history(files, known) if any(member.covered for member in one.members)]
     if not histories:
         return FileContents("", (), ("Nothing is known about the time before the connection.",))

@@ -134,7 +134,7 @@ class GatewayClient:
         text = body.decode("utf-8", "replace")
         failure = None
         if status != 200:
-            failure = replace(failure_of_status(status, self.redactor.detail(text)), retry_after_s=retry_after_s)
+            failure = replace(_failure_of_status(status, self.redactor.detail(text)), retry_after_s=retry_after_s)
         elif not text.lstrip().startswith("{"):
             # Many web servers respond to any path with their start page.
             failure = Failure(Cause.NOT_HELIOS, f"{call.value}: not a Helios response", retry_after_s)
@@ -219,7 +219,7 @@ class GatewayClient:
                 body = "redirects to another address"
             else:
                 body = (await read_body(response, _MAX_BODY_BYTES)).decode("utf-8", "replace")
-        failure = failure_of_status(response.status, self.redactor.detail(body))
+        failure = _failure_of_status(response.status, self.redactor.detail(body))
         wait_s = parse_retry_after(response.headers)
         if request.method == hdrs.METH_POST:  # a login
             if response.status in _LOGIN_REJECTED:
@@ -273,7 +273,7 @@ def _authorization(token: str) -> dict[str, str] | None:
     return {"Authorization": f"Bearer {token}"} if token else None
 
 
-def failure_of_status(status: int, body: str) -> Failure:
+def _failure_of_status(status: int, body: str) -> Failure:
     """Return the failure for an HTTP error status. `body` is the text of the response."""
     # Some servers repeat the status in the text, like the Go gateway's "404 page not found".
     text = detail_of(body).removeprefix(str(status)).lstrip(" :")

@@ -133,7 +133,7 @@ class LiveSocket:
         if isinstance(error, aiohttp.WebSocketError) and error.code == aiohttp.WSCloseCode.MESSAGE_TOO_BIG:
             return Failure(Cause.MESSAGE_TOO_BIG, TOO_BIG)
         code: int = last.data if last.type is aiohttp.WSMsgType.CLOSE else 0
-        return Failure(_CAUSES.get(code, Cause.SERVER_CLOSED), close_text(self.ws, last))
+        return Failure(_CAUSES.get(code, Cause.SERVER_CLOSED), _close_text(self.ws, last))
 
 
 async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
@@ -142,7 +142,7 @@ async def _close(ws: aiohttp.ClientWebSocketResponse) -> None:
             await ws.close()
 
 
-def close_text(ws: aiohttp.ClientWebSocketResponse, last: aiohttp.WSMessage) -> str:
+def _close_text(ws: aiohttp.ClientWebSocketResponse, last: aiohttp.WSMessage) -> str:
     """Return on one line what the server said when it closed the socket. `last` is the message that ended it."""
     match last.type:
         case aiohttp.WSMsgType.CLOSE:
