@@ -36,14 +36,13 @@ from helios_desktop.core.monitor.first_connection import (
     ConnectionFailure,
     FailureKind,
     FirstConnection,
-    failure_detail,
     failure_kind,
+    failure_message,
 )
 from helios_desktop.core.monitor.logged_past import with_logged_past
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.time_arguments import Instant
-from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.registry import is_message
 from helios_desktop.core.sources.source import FilesError
 from helios_desktop.core.system.tasks import Tasks
@@ -213,7 +212,7 @@ class Watch:
             if observer.phase is Phase.REJECTED or observer.cause is Cause.BAD_CREDENTIALS:
                 if self._refusals.get(observer.name) is not observer.cause:
                     self._refusals[observer.name] = observer.cause
-                    explanation = explain(observer.cause, failure_detail(observer), observer.server)
+                    explanation = failure_message(observer)
                     self._report(f"{observer.name}: {explanation}")
             elif observer.phase in RECEIVING:
                 self._refusals.pop(observer.name, None)

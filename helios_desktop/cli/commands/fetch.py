@@ -28,9 +28,9 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.recordings.parts import PartFolder
 from helios_desktop.core.recordings.saving import Creator, concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
-from helios_desktop.core.sources.net.failures import CallError, Failure, explain
-from helios_desktop.core.sources.source import GatewaySource
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.source import GatewaySource
 from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.version import program_version
 
@@ -182,5 +182,5 @@ def _command_error(failure: Failure, hint: str) -> CommandError:
     if failure.cause is Cause.NOT_FOUND:
         sentence = "This server is not a recorder. Only helios-gateway --cluster keeps a history."
         return CommandError(ExitCode.FAILURE, sentence)
-    message = explain(failure.cause, failure.detail)
+    message = failure.message()
     return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step}{hint}")

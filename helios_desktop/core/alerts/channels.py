@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, explain
+from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name
 
@@ -238,7 +238,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     else:
         _check_status(address.host, status, retry_after_s)
         return f"Delivered to {address.host}."
-    message = explain(failure.cause, failure.detail, "webhook")
+    message = failure.message("webhook")
     if failure.cause is Cause.TLS:
         advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
         raise DeliveryError(message.sentence, advice)

@@ -185,6 +185,7 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, now_ns: int)
         observer,
         phase=change.phase,
         cause=change.cause,
+        diagnosis=change.diagnosis,
         detail=change.detail,
         attempt=change.attempt,
         retry_at_ns=change.retry_at_ns,

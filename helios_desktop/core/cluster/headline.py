@@ -65,7 +65,7 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
     for one in sorted(state.observers.values(), key=lambda one: one.phase is not Phase.LIVE):
         if one.is_down or one.phase is Phase.REJECTED:
             cause = Cause.STATUS_TIMED_OUT if one.phase is Phase.LIVE else one.cause
-            text = str(explain(cause, one.detail.removeprefix(f"{one.name}: "), one.server))
+            text = str(explain(cause, one.detail.removeprefix(f"{one.name}: "), one.server, one.diagnosis))
             # A member that accepts no client can still serve its metrics on another port.
             latest = one.report.measurements[-1] if one.phase is Phase.LIVE and one.report.measurements else None
             if latest is not None and (limit := limit_text("It", latest)):

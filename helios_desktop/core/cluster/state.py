@@ -17,7 +17,7 @@ from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
-from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Observation, Phase
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Diagnosis, Observation, Phase
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -122,6 +122,7 @@ class ObserverState(Struct, frozen=True, gc=False):
     memory: object = None
     phase: Phase = Phase.IDLE
     cause: Cause = Cause.NONE
+    diagnosis: Diagnosis = Diagnosis.NONE
     detail: str = ""
     attempt: int = 0
     since_ns: int | None = None

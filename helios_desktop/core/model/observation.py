@@ -6,7 +6,7 @@ them has to know the difference. They contain the raw text, which is decoded whe
 
 import re
 from collections.abc import Mapping
-from enum import StrEnum
+from enum import StrEnum, auto
 from types import MappingProxyType
 from typing import Annotated, Final
 
@@ -129,6 +129,46 @@ class Cause(StrEnum):
     INTERNAL_ERROR = "internal_error"  # an unexpected exception in this program
 
 
+class Diagnosis(StrEnum):
+    """What exactly is wrong, if more is known than the `Cause`. It is set where the error arrives."""
+
+    NONE = ""
+    PORT_WITHOUT_TLS = auto()
+    PORT_REQUIRES_TLS = auto()
+    PORT_MAY_REQUIRE_TLS = auto()  # it closed a plain connection without a response
+    SERVER_CERTIFICATE_EXPIRED = auto()
+    SERVER_CERTIFICATE_NOT_YET_VALID = auto()
+    SERVER_CERTIFICATE_UNTRUSTED = auto()  # for a reason without a value of its own
+    UNKNOWN_ISSUER = auto()
+    WRONG_SERVER_NAME = auto()
+    CA_EXPIRED = auto()
+    CLIENT_CERTIFICATE_REQUIRED = auto()
+    CLIENT_CERTIFICATE_UNUSABLE = auto()  # its files were replaced, and cannot be loaded
+    CLIENT_CERTIFICATE_EXPIRED = auto()
+    CLIENT_CERTIFICATE_NOT_YET_VALID = auto()
+    CLIENT_CERTIFICATE_FOR_SERVERS = auto()
+    CLIENT_CERTIFICATE_REJECTED = auto()
+    # TLS that ends on a node, with the node's own files
+    NODE_WITHOUT_CERTIFICATES = auto()
+    NODE_CERTIFICATE_EXPIRED = auto()
+    NODE_CERTIFICATE_UNUSABLE = auto()
+    NODE_DISTRUSTS_SERVER = auto()
+    NODE_PORT_WITHOUT_TLS = auto()
+    NODE_WITHOUT_BASH = auto()
+    NODE_WITHOUT_OPENSSL = auto()
+    SSH_NOT_INSTALLED = auto()
+    SSH_OF_WINDOWS = auto()
+    SSH_UNKNOWN_HOST = auto()
+    SSH_HOST_KEY_CHANGED = auto()
+    SSH_NEEDS_ANSWER = auto()  # and there is no user to ask
+    SSH_SESSION_LIMIT = auto()
+    SUDO_NEEDS_PASSWORD = auto()  # and there is no user to ask
+    SUDO_WRONG_PASSWORD = auto()
+    SUDO_NEEDS_TERMINAL = auto()
+    PLUGIN_BLOCKS_SOCKET = auto()  # `http_access` of the Go gateway (wire.md §2)
+    REVISION_COMPACTED = auto()
+
+
 class ToolAccess(Struct, frozen=True, gc=False, omit_defaults=True):
     """How the cluster's own command line tool reaches a server, for the commands of advice. It contains no secret.
 
@@ -157,6 +197,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     node:                the member for which a member list has named this address, until a server has responded there
     slowdown:            the session polls this many times less often than usual. It only counts with a `source`
     tool:                as of the last connection that worked. It only counts with a `source`
+    diagnosis:           recordings of 0.2.0 have none
     """
 
     phase: Phase
@@ -170,6 +211,7 @@ class ConnectionChange(Struct, frozen=True, gc=False, omit_defaults=True):
     node: str | None = None
     slowdown: Slowdown = 1
     tool: ToolAccess | None = None
+    diagnosis: Diagnosis = Diagnosis.NONE
 
 
 _decode_connection_change = msgspec.json.Decoder(ConnectionChange).decode

@@ -9,14 +9,14 @@ from typing import Final
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.monitor.first_connection import OUTAGE_CAUSES
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.net.failures import has_server_certificate_expired
+from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.ssh.machine import SshMachines
 from helios_desktop.core.system.tasks import in_background
@@ -156,10 +156,10 @@ def _shows_status(result: CheckResult) -> bool:
 
 def _is_down(failure: CheckResult) -> bool:
     """A name that cannot be resolved is more likely a typo."""
-    return failure.cause in _DOWN and "Could not resolve" not in failure.text
+    return failure.cause in _DOWN and failure.diagnosis is not Diagnosis.SSH_UNKNOWN_HOST
 
 
 def _may_recover(failure: CheckResult) -> bool:
     if failure.cause is Cause.TLS:
-        return has_server_certificate_expired(failure.text)
+        return failure.diagnosis in EXPIRED_IN_CLUSTER
     return not needs_user(failure.cause, has_worked=False)

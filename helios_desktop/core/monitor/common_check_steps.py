@@ -194,7 +194,7 @@ class WatchedSession:
         self.reached.add(observer.phase)
         # A session polls only if its WebSocket is blocked.
         if self.failure is None and observer.phase in {Phase.BACKOFF, Phase.REJECTED, Phase.POLLING}:
-            self.failure = Failure(observer.cause, observer.detail)
+            self.failure = Failure(observer.cause, observer.detail, diagnosis=observer.diagnosis)
         for event in events if observation.kind is Kind.FRAME else ():
             match event.body:
                 case Status():

@@ -55,4 +55,14 @@ async def check(
             took_s = 0.0 if found.outcome is Outcome.SKIPPED else (now_ns() - started_ns) / NS
             if found.outcome is Outcome.FAILED:
                 failed_step = step
-            yield CheckResult(gateway, step, found.outcome, took_s, found.text, found.advice, found.cause, found.brief)
+            yield CheckResult(
+                gateway,
+                step,
+                found.outcome,
+                took_s,
+                found.text,
+                found.advice,
+                found.cause,
+                found.brief,
+                found.diagnosis,
+            )

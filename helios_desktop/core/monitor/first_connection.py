@@ -9,9 +9,9 @@ from helios_desktop.core.cluster.ingest.connection_stats import missing_status_c
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.messages import Malformed, ServerError
-from helios_desktop.core.model.observation import RECEIVING, Cause, ClockChange, Phase
+from helios_desktop.core.model.observation import CONNECTED, RECEIVING, Cause, ClockChange, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.net.failures import explain, has_server_certificate_expired
+from helios_desktop.core.sources.net.failures import EXPIRED_IN_CLUSTER, FailureMessage, explain
 from helios_desktop.core.system.terminal import printable
 
 FIRST_STATUS_TIMEOUT_S: Final = 13.0
@@ -32,8 +32,6 @@ OUTAGE_CAUSES: Final = frozenset(
     }
 )
 """A cluster can recover from these, while the user changes nothing here."""
-
-_CONNECTED_PHASES: Final = frozenset({Phase.SYNCING, Phase.LIVE, Phase.POLLING})
 
 
 class FailureKind(IntEnum):
@@ -144,7 +142,7 @@ class FirstConnection:
     def _check_gateway(self, observer: ObserverState) -> None:
         name, proved = observer.name, " ".join(one.text for one in observer.report.conditions)
         if observer.phase in _FAILED_PHASES:
-            explanation = explain(observer.cause, failure_detail(observer), observer.server)
+            explanation = failure_message(observer)
             kind, sentence = failure_kind(observer.cause), str(explanation)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
                 kind, sentence = FailureKind.NO_STATUS, f"Connected, but no valid status received. {explanation}"
@@ -152,7 +150,7 @@ class FirstConnection:
         elif observer.is_down:
             sentence = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))
             self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, proved or sentence, is_outage=True)
-        elif observer.phase in _CONNECTED_PHASES:
+        elif observer.phase in CONNECTED:
             connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
             if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:
                 self._failures[name] = self._missing_status(name)
@@ -160,9 +158,9 @@ class FirstConnection:
     def _is_outage(self, observer: ObserverState) -> bool:
         if observer.phase is not Phase.BACKOFF or not (self._is_known or observer.capabilities.is_own_process):
             return False
-        if observer.cause in {Cause.UNKNOWN_HOST, Cause.NO_ETCD} or "Could not resolve" in observer.detail:
+        if observer.cause in {Cause.UNKNOWN_HOST, Cause.NO_ETCD} or observer.diagnosis is Diagnosis.SSH_UNKNOWN_HOST:
             return self._is_known  # then it is no typo: the name of a pod, for example, disappears with it
-        return observer.cause in OUTAGE_CAUSES or has_server_certificate_expired(observer.detail)
+        return observer.cause in OUTAGE_CAUSES or observer.diagnosis in EXPIRED_IN_CLUSTER
 
     def _missing_status(self, name: str) -> ConnectionFailure:
         if name not in self._connected_ns:
@@ -179,9 +177,10 @@ class FirstConnection:
         return ConnectionFailure(FailureKind.NO_STATUS, f"Connected, but no valid status received{detail}. {hint}")
 
 
-def failure_detail(observer: ObserverState) -> str:
-    """Return the detail of a connection error without the address, with which the messages begin anyway."""
-    return printable(observer.detail).removeprefix(f"{observer.name}: ")
+def failure_message(observer: ObserverState) -> FailureMessage:
+    """Return why a connection has failed, without the address, with which each line begins anyway."""
+    detail = printable(observer.detail).removeprefix(f"{observer.name}: ")
+    return explain(observer.cause, detail, observer.server, observer.diagnosis)
 
 
 def _no_connection() -> ConnectionFailure:

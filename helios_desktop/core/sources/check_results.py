@@ -6,8 +6,8 @@ from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.net.failures import SERVER, Failure, explain
+from helios_desktop.core.model.observation import Cause, Diagnosis
+from helios_desktop.core.sources.net.failures import SERVER, Failure
 
 WATCH_S: Final = 6.0
 """Slightly more than a Helios gateway's status period."""
@@ -77,6 +77,7 @@ class Verdict(Struct, frozen=True):
     advice: str = ""
     cause: Cause = Cause.NONE
     brief: str = ""
+    diagnosis: Diagnosis = Diagnosis.NONE
 
 
 class CheckResult(Struct, frozen=True):
@@ -98,6 +99,7 @@ class CheckResult(Struct, frozen=True):
     advice: str = ""
     cause: Cause = Cause.NONE
     brief: str = ""
+    diagnosis: Diagnosis = Diagnosis.NONE
 
 
 def ok(text: str, brief: str = "") -> Verdict:
@@ -117,8 +119,8 @@ def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Verdict:
 
 def failed(failure: Failure, server: str = SERVER) -> Verdict:
     """Return the finding of a step that failed. See `explain` for `server`."""
-    explanation = explain(failure.cause, failure.detail, server)
-    return Verdict(Outcome.FAILED, explanation.sentence, explanation.next_step, failure.cause)
+    message = failure.message(server)
+    return Verdict(Outcome.FAILED, message.sentence, message.next_step, failure.cause, diagnosis=failure.diagnosis)
 
 
 def step_name(step: CheckStep) -> str:

@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import as_sentence, members_text
 from helios_desktop.core.model.timestamps import NS
@@ -39,14 +39,24 @@ _TITLES: Final = {
     Cause.NO_ETCD: "No etcd found",
 }
 """For failures whose sentence is too long for a title."""
-_TLS_TITLES: Final = {
-    "client certificate expired": "Client certificate expired",
-    "requires a client certificate": "Client certificate required",
-    "client certificate": "Client certificate refused",
-    "server's certificate has expired": "Server certificate expired",
-    "not trusted": "Server certificate not trusted",
+_TLS_PROBLEMS: Final = {
+    Diagnosis.CLIENT_CERTIFICATE_EXPIRED: ("Client certificate expired", "cert_file"),
+    Diagnosis.CLIENT_CERTIFICATE_REQUIRED: ("Client certificate required", "cert_file"),
+    Diagnosis.CLIENT_CERTIFICATE_UNUSABLE: ("Client certificate refused", "cert_file"),
+    Diagnosis.CLIENT_CERTIFICATE_NOT_YET_VALID: ("Client certificate refused", "cert_file"),
+    Diagnosis.CLIENT_CERTIFICATE_FOR_SERVERS: ("Client certificate refused", "cert_file"),
+    Diagnosis.CLIENT_CERTIFICATE_REJECTED: ("Client certificate refused", "cert_file"),
+    Diagnosis.SERVER_CERTIFICATE_EXPIRED: ("Server certificate expired", ""),
+    Diagnosis.SERVER_CERTIFICATE_UNTRUSTED: ("Server certificate not trusted", ""),
+    Diagnosis.UNKNOWN_ISSUER: ("Server certificate not trusted", "ca_file"),
+    Diagnosis.WRONG_SERVER_NAME: ("Server certificate not trusted", "server_name"),
+    Diagnosis.CA_EXPIRED: ("", "ca_file"),
+    Diagnosis.PORT_REQUIRES_TLS: ("", "ca_file"),
+    Diagnosis.NODE_CERTIFICATE_EXPIRED: ("Certificate expired", "address"),
+    Diagnosis.NODE_CERTIFICATE_UNUSABLE: ("Client certificate refused", "address"),
+    Diagnosis.NODE_DISTRUSTS_SERVER: ("Server certificate not trusted", "address"),
 }
-"""By a part of the failure's text."""
+"""The title, and the row of the form that can fix the problem; "" for the usual ones."""
 _FOR_THE_DIALOG: Final = (
     (r" \(--[a-z, -]+\)", ""),
     (r"with --metrics-port", "as the metrics port"),
@@ -224,10 +234,11 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
         return replace(summary, field="token")
     if failure.cause is not Cause.TLS:
         return summary
-    title = next((text for part, text in _TLS_TITLES.items() if part in failure.text), title)
+    tls_title, _field = _TLS_PROBLEMS.get(failure.diagnosis, ("", ""))
     uses_files = summary.field in {"ca_file", "cert_file"}
-    summary = replace(summary, title=title, offers_ssh=uses_files and bool(address.source) and not address.is_ssh)
-    certificate = client_certificate(config.tls) if "your client certificate expired" in failure.text else None
+    offers_ssh = uses_files and bool(address.source) and not address.is_ssh
+    summary = replace(summary, title=tls_title or title, offers_ssh=offers_ssh)
+    certificate = client_certificate(config.tls) if failure.diagnosis is Diagnosis.CLIENT_CERTIFICATE_EXPIRED else None
     if certificate is None:
         return summary
     ago = age_text(now_ns - certificate.expires_s * NS)
@@ -243,16 +254,9 @@ def _field_of(failure: CheckResult, address: Address) -> str:
             return "username"
         case Cause.PLAIN_TEXT:
             return "plain_text"
-        case Cause.TLS if "node's" not in failure.text:
-            fields = {
-                "client certificate": "cert_file",
-                "is not valid for": "server_name",
-                "its issuer": "ca_file",
-                "CA has expired": "ca_file",
-                "requires TLS": "ca_file",
-            }
-            usual = "certificates" if address.is_ssh else "address"
-            return next((field for part, field in fields.items() if part in failure.text), usual)
+        case Cause.TLS:
+            _title, field = _TLS_PROBLEMS.get(failure.diagnosis, ("", ""))
+            return field or ("certificates" if address.is_ssh else "address")
         case _:
             return "address"
 

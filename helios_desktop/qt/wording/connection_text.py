@@ -11,13 +11,13 @@ from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, Obse
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import Cause, Diagnosis, Phase
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError, short_name
-from helios_desktop.core.sources.net.failures import explain
+from helios_desktop.core.sources.net.failures import Failure, explain
 
 
 def observer_title(observer: ObserverState) -> str:
@@ -279,6 +279,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
     cause: Cause
     detail: str
     is_shared: bool = False
+    diagnosis: Diagnosis = Diagnosis.NONE
 
     @property
     def level(self) -> Health:
@@ -294,14 +295,14 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
     @property
     def next_step(self) -> str:
         """What to do about it; "" for nothing."""
-        return explain(self.cause, self.detail, self.observer.server).next_step
+        return explain(self.cause, self.detail, self.observer.server, self.diagnosis).next_step
 
 
 class ProblemTracker:
     """Remembers the last cause of each connection, so that the next attempt does not hide it."""
 
     def __init__(self) -> None:
-        self._known: dict[str, tuple[Cause, str]] = {}
+        self._known: dict[str, Failure] = {}
         self._shown = ""
 
     def update(self, observers: Iterable[ObserverState], now_ns: int) -> ConnectionProblem | None:
@@ -310,21 +311,22 @@ class ProblemTracker:
         self._known = {
             name: why
             for name, observer in named.items()
-            if (why := self._cause_and_detail(observer, now_ns))[0] is not Cause.NONE
+            if (why := self._failure_of(observer, now_ns)).cause is not Cause.NONE
         }
         if not self._known:
             self._shown = ""
             return None
         first = max(self._known, key=lambda name: (connection_rank(named[name], now_ns), name == self._shown))
         self._shown = first
-        cause, detail = self._known[first]
-        is_shared = len(self._known) == len(named) and len({why[0] for why in self._known.values()}) == 1
-        return ConnectionProblem(named[first], cause, detail, is_shared)
+        failure = self._known[first]
+        is_shared = len(self._known) == len(named) and len({why.cause for why in self._known.values()}) == 1
+        return ConnectionProblem(named[first], failure.cause, failure.detail, is_shared, failure.diagnosis)
 
-    def _cause_and_detail(self, observer: ObserverState, now_ns: int) -> tuple[Cause, str]:
+    def _failure_of(self, observer: ObserverState, now_ns: int) -> Failure:
         cause = cause_of(observer, now_ns)
         if cause is Cause.NONE and is_connecting(observer) and observer.attempt:
-            return self._known.get(observer.name, (Cause.NONE, ""))
+            return self._known.get(observer.name, Failure(Cause.NONE))
+        if cause is not observer.cause:
+            return Failure(cause)
         # While the connection works in part, the detail is only in "Copy details".
-        has_detail = observer.phase is not Phase.POLLING and cause is observer.cause
-        return cause, observer.detail if has_detail else ""
+        return Failure(cause, "" if observer.phase is Phase.POLLING else observer.detail, diagnosis=observer.diagnosis)

@@ -23,6 +23,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.http.rest import AdminRoutes
+from tests import guide_server
 from tests.tools.go_gateway.answers import StubResponse, failure, success
 from tests.tools.go_gateway.gateway import RealGateway
 from tests.tools.go_gateway.mode import Mode
@@ -98,6 +99,15 @@ async def test_healthy_go_gateway_passes_every_step(gateway: RealGateway) -> Non
     assert "status 1, status_update" in results[CheckStep.KINDS].text
     assert results[CheckStep.KINDS].took_s > 0
     assert gateway.calls[:2] == ["POST /api/v1/auth/login 200", "GET /ws/cluster 101"]
+
+
+async def test_server_that_knows_only_the_guide_passes_every_step() -> None:
+    async with guide_server.guide_server() as server:
+        results = await checked(server.url)
+    assert outcomes(results) == ".s....n.", "its clock stands still in 2024"
+    assert results[CheckStep.LOGIN].text == "Signed in at /api/auth/login."
+    assert results[CheckStep.STATUS].text == "node1 is leader in term 5."
+    assert results[CheckStep.DIALECT].text.startswith("Documented API")
 
 
 async def test_own_gateway_is_recognised() -> None:

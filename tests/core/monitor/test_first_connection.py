@@ -9,6 +9,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
+    Diagnosis,
     Kind,
     Observation,
     Phase,
@@ -40,9 +41,17 @@ class Play:
         self._state = ClusterState()
         self._now_ns = START_NS
 
-    def phase(self, phase: Phase, cause: Cause = Cause.NONE, detail: str = "detail", *, of: str = A) -> "Play":
+    def phase(
+        self,
+        phase: Phase,
+        cause: Cause = Cause.NONE,
+        detail: str = "detail",
+        *,
+        of: str = A,
+        diagnosis: Diagnosis = Diagnosis.NONE,
+    ) -> "Play":
         """Enter a phase."""
-        change = ConnectionChange(phase, cause, detail, source=self._source)
+        change = ConnectionChange(phase, cause, detail, source=self._source, diagnosis=diagnosis)
         return self._apply(connection_observation(of, 1, self._now_ns, change))
 
     def frame(self, text: str, *, of: str = A) -> "Play":
@@ -126,23 +135,23 @@ def test_first_connection_is_not_retried() -> None:
 
 
 @pytest.mark.parametrize(
-    ("source", "is_known", "cause", "detail", "waits"),
+    ("source", "is_known", "cause", "diagnosis", "waits"),
     [
-        ("etcd", False, Cause.REFUSED, "", True),
-        ("etcd", False, Cause.TIMEOUT, "", True),
-        ("etcd", False, Cause.NO_RESPONSE, "", True),
-        ("etcd", False, Cause.TLS, "certificate has expired", True),
-        ("etcd", False, Cause.TLS, "self-signed certificate", False),
-        ("etcd", False, Cause.UNKNOWN_HOST, "", False),
-        ("etcd", True, Cause.UNKNOWN_HOST, "", True),
-        ("etcd", False, Cause.SSH_UNREACHABLE, "connect to host cp1 port 22: No route to host", True),
-        ("etcd", False, Cause.SSH_UNREACHABLE, "Could not resolve hostname cp1", False),
-        ("", False, Cause.REFUSED, "", False),
-        ("", True, Cause.REFUSED, "", True),
+        ("etcd", False, Cause.REFUSED, Diagnosis.NONE, True),
+        ("etcd", False, Cause.TIMEOUT, Diagnosis.NONE, True),
+        ("etcd", False, Cause.NO_RESPONSE, Diagnosis.NONE, True),
+        ("etcd", False, Cause.TLS, Diagnosis.SERVER_CERTIFICATE_EXPIRED, True),
+        ("etcd", False, Cause.TLS, Diagnosis.UNKNOWN_ISSUER, False),
+        ("etcd", False, Cause.UNKNOWN_HOST, Diagnosis.NONE, False),
+        ("etcd", True, Cause.UNKNOWN_HOST, Diagnosis.NONE, True),
+        ("etcd", False, Cause.SSH_UNREACHABLE, Diagnosis.NONE, True),
+        ("etcd", False, Cause.SSH_UNREACHABLE, Diagnosis.SSH_UNKNOWN_HOST, False),
+        ("", False, Cause.REFUSED, Diagnosis.NONE, False),
+        ("", True, Cause.REFUSED, Diagnosis.NONE, True),
     ],
 )
-def test_outage_is_no_failure(source: str, is_known: bool, cause: Cause, detail: str, waits: bool) -> None:
-    first = Play(source=source, is_known=is_known).phase(Phase.BACKOFF, cause, detail).wait(60).connection
+def test_outage_is_no_failure(source: str, is_known: bool, cause: Cause, diagnosis: Diagnosis, waits: bool) -> None:
+    first = Play(source=source, is_known=is_known).phase(Phase.BACKOFF, cause, diagnosis=diagnosis).wait(60).connection
     assert (first.outage is not None, first.failure is None) == (waits, waits)
 
 

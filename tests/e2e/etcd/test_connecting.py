@@ -144,7 +144,8 @@ async def watch(options: SourceOptions, changes: asyncio.Queue[tuple[Phase, Caus
     def on_observation(observation: Observation) -> None:
         change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
         if change is not None and change.phase is not Phase.CONNECTING:
-            changes.put_nowait((change.phase, change.cause, str(explain(change.cause, change.detail, "member"))))
+            message = explain(change.cause, change.detail, "member", change.diagnosis)
+            changes.put_nowait((change.phase, change.cause, str(message)))
 
     config = await resolved(options)
     await SOURCE.open_session(config.endpoint(config.address), SessionOptions("n1", on_observation, time.time_ns)).run()

@@ -1,6 +1,7 @@
 """Connection tests with given results, for the Connect dialog."""
 
-from helios_desktop.core.model.observation import Cause
+from msgspec.structs import asdict
+
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.connection_check import check_plan
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, failed
@@ -9,13 +10,13 @@ from helios_desktop.core.sources.net.failures import MEMBER, SERVER, Failure
 
 
 def add_results(
-    check: ClusterCheck, address: Address, until: CheckStep | None = None, cause: Cause = Cause.NONE, detail: str = ""
+    check: ClusterCheck, address: Address, until: CheckStep | None = None, failure: Failure | None = None
 ) -> None:
-    """Let the steps of a server pass, up to the one that fails for this cause."""
+    """Let the steps of a server pass, up to the one that has this failure."""
     for step in check_plan(address):
-        if step is until:
-            found = failed(Failure(cause, detail), server=MEMBER if address.source else SERVER)
-            check.add(address, CheckResult(address.name, step, found.outcome, 0.1, found.text, found.advice, cause))
+        if step is until and failure is not None:
+            found = failed(failure, server=MEMBER if address.source else SERVER)
+            check.add(address, CheckResult(address.name, step, took_s=0.1, **asdict(found)))
             return
         if step is not CheckStep.TLS or address.is_encrypted:
             check.add(address, CheckResult(address.name, step, Outcome.OK, 0.012, "It works."))

@@ -9,9 +9,10 @@ from PySide6.QtWidgets import QApplication, QWidget
 from shiboken6 import isValid
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.check_results import CheckStep
+from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.choices import SSH
@@ -52,10 +53,10 @@ class Bench:
         self.form.username.setText(login[0])
         self.form.password.setText(login[1])
 
-    def answer(self, server: int, step: CheckStep | None = None, cause: Cause = Cause.NONE, detail: str = "") -> None:
+    def answer(self, server: int, step: CheckStep | None = None, failure: Failure | None = None) -> None:
         """Give the results of a server."""
         assert self.test.check is not None
-        add_results(self.test.check, self.test.check.config.addresses[server], step, cause, detail)
+        add_results(self.test.check, self.test.check.config.addresses[server], step, failure)
 
     async def end(self, until: Until) -> None:
         """Let the test end."""
@@ -107,7 +108,7 @@ async def test_connect_tests_first_and_closes_when_each_server_works_or_is_down(
     bench.dialog.accept()
     bench.answer(0)
     assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect now")
-    bench.answer(1, CheckStep.ADDRESS, Cause.REFUSED)
+    bench.answer(1, CheckStep.ADDRESS, Failure(Cause.REFUSED))
     assert bench.dialog.answer is not None
 
 
@@ -115,12 +116,12 @@ async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(benc
     bench.fill()
     bench.form.name.setText("prod")
     bench.dialog.accept()
-    bench.answer(0, CheckStep.LOGIN, Cause.BAD_CREDENTIALS)
+    bench.answer(0, CheckStep.LOGIN, Failure(Cause.BAD_CREDENTIALS))
     await bench.end(until)
     assert bench.test.verdict.title.text() == "Login failed"
     assert bench.dialog.focusWidget() is bench.form.password
     bench.test.copy.click()
-    assert "Credentials: failed. Login failed" in QGuiApplication.clipboard().text()
+    assert "Login: failed. Login failed" in QGuiApplication.clipboard().text()
     bench.dialog.accept()
     assert "just refused" in bench.form.rows["password"].note.text()
     assert (bench.dialog.isVisible(), bench.test.is_running, bench.host.saved_clusters.list()) == (True, False, ())
@@ -133,7 +134,7 @@ async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(benc
 async def test_a_cluster_in_an_outage_can_be_opened(bench: Bench, until: Until) -> None:
     bench.fill("localhost:2379", ("", ""))
     bench.dialog.accept()
-    bench.answer(0, CheckStep.ADDRESS, Cause.REFUSED)
+    bench.answer(0, CheckStep.ADDRESS, Failure(Cause.REFUSED))
     await bench.end(until)
     assert (bench.dialog.isVisible(), bench.dialog.accept_button.text()) == (True, "Connect anyway")
     bench.dialog.accept()
@@ -143,7 +144,11 @@ async def test_a_cluster_in_an_outage_can_be_opened(bench: Bench, until: Until) 
 async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Bench, until: Until) -> None:
     bench.fill("https://10.0.0.1:2379", ("", ""))
     bench.dialog.accept()
-    bench.answer(0, CheckStep.CLIENT_CERTIFICATE, Cause.TLS, "the server requires a client certificate")
+    bench.answer(
+        0,
+        CheckStep.CLIENT_CERTIFICATE,
+        Failure(Cause.TLS, "the server requires a client certificate", diagnosis=Diagnosis.CLIENT_CERTIFICATE_REQUIRED),
+    )
     await bench.end(until)
     assert (bench.dialog.accept_button.text(), bench.dialog.focusWidget()) == ("Connect", bench.form.cert_file)
     bench.test.use_ssh.click()

@@ -8,27 +8,28 @@ import pytest
 import trustme
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.check_results import CheckStep, Outcome
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.qt.connect.check_summary import CheckSummary, summarise
 from tests.qt.connect.checks import add_results
 
 
-def summary_of(addresses: str, step: CheckStep, cause: Cause, detail: str = "", cert_file: str = "") -> CheckSummary:
+def summary_of(addresses: str, step: CheckStep, failure: Failure, cert_file: str = "") -> CheckSummary:
     """Return the summary of a test in which only the first server fails."""
     config = ClusterConfig("", parse_addresses(addresses), Credentials(), tls=Tls(cert_file=cert_file))
     check = ClusterCheck(config)
     for address in config.addresses:
-        add_results(check, address, step if address == config.address else None, cause, detail)
+        add_results(check, address, step if address == config.address else None, failure)
     return summarise(check, time.time_ns())
 
 
 def test_a_host_that_is_down_is_a_warning_at_its_step() -> None:
-    summary = summary_of("ssh://a,b,c", CheckStep.SSH_LOGIN, Cause.SSH_UNREACHABLE, "No route to host")
+    summary = summary_of("ssh://a,b,c", CheckStep.SSH_LOGIN, Failure(Cause.SSH_UNREACHABLE, "No route to host"))
     first, *others = summary.steps
     assert summary.title == "Ready to connect"
     assert (first.mark, first.name, first.end) == (Outcome.NOTE, "Signed in over SSH", "2 of 3 hosts")
@@ -37,29 +38,33 @@ def test_a_host_that_is_down_is_a_warning_at_its_step() -> None:
 
 
 @pytest.mark.parametrize(
-    ("cause", "detail", "title", "text"),
+    ("failure", "title", "text"),
     [
-        (Cause.UNKNOWN_HOST, "no such name", "Host not found (DNS)", "At a:2379. No such name."),
-        (Cause.TLS, "a:2379: certificate not trusted: its issuer", "Server certificate not trusted", "At a:2379. Cert"),
+        (Failure(Cause.UNKNOWN_HOST, "no such name"), "Host not found (DNS)", "At a:2379. No such name."),
+        (
+            Failure(Cause.TLS, "a:2379: certificate not trusted: its issuer", diagnosis=Diagnosis.UNKNOWN_ISSUER),
+            "Server certificate not trusted",
+            "At a:2379. Cert",
+        ),
     ],
 )
-def test_a_mistake_at_one_host_names_it(cause: Cause, detail: str, title: str, text: str) -> None:
-    summary = summary_of("a:2379,b:2379", CheckStep.ADDRESS, cause, detail)
+def test_a_mistake_at_one_host_names_it(failure: Failure, title: str, text: str) -> None:
+    summary = summary_of("a:2379,b:2379", CheckStep.ADDRESS, failure)
     assert (summary.outcome, summary.title) == (Outcome.FAILED, title)
     assert summary.detail.startswith(text)
     assert "--" not in summary.advice
 
 
 def test_etcd_with_users_asks_for_a_login_instead_of_blaming_the_password() -> None:
-    summary = summary_of("a:2379", CheckStep.MEMBER_STATUS, Cause.BAD_CREDENTIALS, "user name is empty")
+    summary = summary_of("a:2379", CheckStep.MEMBER_STATUS, Failure(Cause.BAD_CREDENTIALS, "user name is empty"))
     assert (summary.title, summary.field) == ("Login required", "username")
 
 
 def test_expired_client_certificate_is_named(tmp_path: Path) -> None:
     leaf = trustme.CA().issue_cert("a", not_after=datetime.now(UTC) - timedelta(days=3))
     leaf.cert_chain_pems[0].write_to_path(path := str(tmp_path / "client.crt"))
-    detail = "your client certificate expired on some day"
-    summary = summary_of("https://a:2379", CheckStep.CLIENT_CERTIFICATE, Cause.TLS, detail, path)
+    failure = Failure(Cause.TLS, diagnosis=Diagnosis.CLIENT_CERTIFICATE_EXPIRED)
+    summary = summary_of("https://a:2379", CheckStep.CLIENT_CERTIFICATE, failure, path)
     assert (summary.title, summary.advice[:8]) == ("Client certificate expired", "Renew it")
     assert [row.name for row in summary.steps] == [
         "Port 2379 is open",

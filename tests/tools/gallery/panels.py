@@ -14,13 +14,14 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.given_files import as_recording
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.endpoint import Question
+from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
 from helios_desktop.qt.alerts.bell import AlertList
@@ -254,12 +255,12 @@ async def _palette(stage: Stage) -> QWidget:
     return palette
 
 
-def _tested(known: SavedCluster, step: CheckStep, cause: Cause, detail: str) -> Callable[[Stage], Awaitable[QWidget]]:
+def _tested(known: SavedCluster, step: CheckStep, failure: Failure) -> Callable[[Stage], Awaitable[QWidget]]:
     """The Connect dialog after a test in which this step has failed at the first server."""
 
     async def run_check(check: ClusterCheck) -> None:
         for address in check.config.addresses:
-            add_results(check, address, step if address == check.config.address else None, cause, detail)
+            add_results(check, address, step if address == check.config.address else None, failure)
 
     async def show(stage: Stage) -> QWidget:
         dialog = ConnectDialog(stage.host.saved_clusters, stage.window, Tasks(), known=known, run_check=run_check)
@@ -341,9 +342,17 @@ SHOWN: Final = (
     *(
         Panel(DIALOGS, f"Connect, {name}", ConnectDialog, _tested(*test), frozenset({"refused"}))
         for name, test in {
-            "wrong password": (PROFILES[-1], CheckStep.LOGIN, Cause.BAD_CREDENTIALS, "401"),
-            "etcd": (_ETCD, CheckStep.CLIENT_CERTIFICATE, Cause.TLS, "the server requires a client certificate"),
-            "SSH": (_OVER_SSH, CheckStep.SSH_LOGIN, Cause.SSH_UNREACHABLE, "No route to host"),
+            "wrong password": (PROFILES[-1], CheckStep.LOGIN, Failure(Cause.BAD_CREDENTIALS, "401")),
+            "etcd": (
+                _ETCD,
+                CheckStep.CLIENT_CERTIFICATE,
+                Failure(
+                    Cause.TLS,
+                    "the server requires a client certificate",
+                    diagnosis=Diagnosis.CLIENT_CERTIFICATE_REQUIRED,
+                ),
+            ),
+            "SSH": (_OVER_SSH, CheckStep.SSH_LOGIN, Failure(Cause.SSH_UNREACHABLE, "No route to host")),
         }.items()
     ),
     Panel(DIALOGS, "Connect, log files", ConnectDialog, _log_files, frozenset({"empty"})),

@@ -24,7 +24,7 @@ from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
 from helios_desktop.core.sources.etcd_logs.contents import contents_since
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.net.failures import MEMBER, CallError, explain
+from helios_desktop.core.sources.net.failures import MEMBER, CallError
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.source import NO_PAST, FileContents, FilesError, OnProgress
 from helios_desktop.core.system.threads import in_thread
@@ -109,7 +109,7 @@ async def _find_machines(
     errors = [machine.error for machine in named if machine.error is not None]
     # The monitor would repeat a login that was refused, which can lock an account.
     if len(errors) == len(named) and needs_user((failure := errors[0].failure).cause, has_worked=False):
-        raise FilesError(str(explain(failure.cause, failure.detail, MEMBER)))
+        raise FilesError(str(failure.message(MEMBER)))
     first = max(named, key=lambda machine: len(machine.listed.members))
     responding = {machine.member_id: machine for machine in named if machine.member_id}
     others = [
@@ -132,7 +132,7 @@ def _contents(machines: Sequence[_Machine], listed: MemberList, since_ns: int, u
         name = names.get(machine.member_id) or machine.endpoint.address.host
         if machine.error is not None:
             failure = machine.error.failure
-            remarks.append(f"The log of {name} was not read. {explain(failure.cause, failure.detail, MEMBER).sentence}")
+            remarks.append(f"The log of {name} was not read. {failure.message(MEMBER).sentence}")
         elif own := list(_files(machine, name, until_ns)):
             files += own
             remarks += _remarks(machine.log, name)

@@ -463,6 +463,7 @@ class EtcdSession:
             node=node,
             slowdown=self._slowdown,
             tool=self._tool,
+            diagnosis=failure.diagnosis,
         )
         self._on_observation(connection_observation(self._name, self._epoch, self._now_ns(), change))
 

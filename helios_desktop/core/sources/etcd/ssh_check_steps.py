@@ -20,7 +20,7 @@ from helios_desktop.core.sources.etcd.log_end import log_end_of, reason_in
 from helios_desktop.core.sources.etcd.log_watch import LAST_WEEK
 from helios_desktop.core.sources.etcd.routes.ssh_route import SshRoute
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.net.failures import MEMBER, CallError, Failure, explain
+from helios_desktop.core.sources.net.failures import MEMBER, CallError, Failure
 
 
 @asynccontextmanager
@@ -33,7 +33,7 @@ async def ssh_steps(endpoint: Endpoint) -> AsyncIterator[Steps]:
         text = f"Logged in to {machine.name} as {machine.user}."
         if route.own_failure is None:
             return ok(text)
-        message = explain(route.own_failure.cause, route.own_failure.detail, MEMBER)
+        message = route.own_failure.message(MEMBER)
         return note(f"{text} The member's own machine failed: {message.sentence}", message.next_step)
 
     async def try_sudo() -> Verdict:

@@ -14,7 +14,7 @@ from aiohttp import hdrs
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.json_codec import decode_as, encode
 from helios_desktop.core.model.messages import Malformed
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.rest import (
     RAFT_NOT_ENABLED,
@@ -282,4 +282,5 @@ def _failure_of_status(status: int, body: str) -> Failure:
         cause = Cause.RAFT_NOT_ENABLED
     elif cause is None:
         cause = Cause.SERVER_ERROR if status >= 500 else Cause.NOT_HELIOS
-    return Failure(cause, detail_of(f"{status} {text}"))
+    diagnosis = Diagnosis.PLUGIN_BLOCKS_SOCKET if "http.Hijacker" in text else Diagnosis.NONE
+    return Failure(cause, detail_of(f"{status} {text}"), diagnosis=diagnosis)

@@ -496,6 +496,7 @@ class Connection:
             retry_at_ns=self._backoff.retry_ns if phase is Phase.BACKOFF else None,
             token_expires_at_ns=self._tokens.expires_ns,
             login_path=self._authenticator.path,
+            diagnosis=reason.diagnosis,
         )
         self._emit(Announce(change))
 

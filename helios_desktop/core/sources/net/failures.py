@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Final
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 
 SERVER: Final = "server"
 """The default for `{server}` in the messages."""
@@ -165,42 +165,57 @@ _MEMBER_MESSAGES: Final = {
 }
 """They replace the messages above for the members of etcd."""
 _RENEWAL: Final = "The new file is used without a restart."
+_RENEWAL_ON_NODE: Final = "Renew it on the node. The new one is used immediately."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
 _NEXT_STEPS: Final = {
-    "ssh is not installed": "Install the OpenSSH client (openssh-client).",
-    "the ssh of Windows": "Run this program in WSL, or connect with etcd:// through a tunnel.",
-    "has changed": (
+    Diagnosis.SSH_NOT_INSTALLED: "Install the OpenSSH client (openssh-client).",
+    Diagnosis.SSH_OF_WINDOWS: "Run this program in WSL, or connect with etcd:// through a tunnel.",
+    Diagnosis.SSH_HOST_KEY_CHANGED: (
         "Someone may be intercepting the connection. If the machine was reinstalled, remove its old key from "
         "known_hosts, and reconnect."
     ),
-    "no user to ask:": "Use a key without a passphrase or in ssh-agent, and add each host to known_hosts.",
-    "it needs a password": f"Run this in a terminal, or allow the account sudo without a password. {_OWN_FILES}",
-    "wrong password for sudo": "Reconnect to enter it again.",
-    "requiretty": f"Add `Defaults:USER !requiretty` to sudoers. {_OWN_FILES}",
-    "has no openssl": f"Install openssl there. {_OWN_FILES}",
-    "has no bash": f"Install bash there. {_OWN_FILES}",
-    "sshd refused another session": "Set MaxSessions to at least 3 in its sshd_config, then reconnect.",
-    "the node's client certificate": "Renew it on the node. The new one is used immediately.",
-    "by the node's CA": "Check that etcd's certificates on the node have not expired, and fit any --tls-server-name.",
-    "the node has the certificates": "Check the port, or remove the files of the earlier installation.",
-    "no certificates in a known place": "Set a CA file, a client certificate and its key: SSH then forwards the port.",
-    "requires a client certificate": "Set a client certificate and its key (--cert, --key).",
-    "renewed client certificate": _RENEWAL,
-    "your client certificate expired": f"Renew it. {_RENEWAL}",
-    "is not valid before": _CLOCK,
-    "lacks the usage clientAuth": "Use a client certificate instead of a server certificate.",
-    "rejected your client certificate": (
+    Diagnosis.SSH_NEEDS_ANSWER: "Use a key without a passphrase or in ssh-agent, and add each host to known_hosts.",
+    Diagnosis.SUDO_NEEDS_PASSWORD: (
+        f"Run this in a terminal, or allow the account sudo without a password. {_OWN_FILES}"
+    ),
+    Diagnosis.SUDO_WRONG_PASSWORD: "Reconnect to enter it again.",
+    Diagnosis.SUDO_NEEDS_TERMINAL: f"Add `Defaults:USER !requiretty` to sudoers. {_OWN_FILES}",
+    Diagnosis.NODE_WITHOUT_OPENSSL: f"Install openssl there. {_OWN_FILES}",
+    Diagnosis.NODE_WITHOUT_BASH: f"Install bash there. {_OWN_FILES}",
+    Diagnosis.SSH_SESSION_LIMIT: "Set MaxSessions to at least 3 in its sshd_config, then reconnect.",
+    Diagnosis.NODE_CERTIFICATE_UNUSABLE: _RENEWAL_ON_NODE,
+    Diagnosis.NODE_CERTIFICATE_EXPIRED: _RENEWAL_ON_NODE,
+    Diagnosis.NODE_DISTRUSTS_SERVER: (
+        "Check that etcd's certificates on the node have not expired, and fit any --tls-server-name."
+    ),
+    Diagnosis.NODE_PORT_WITHOUT_TLS: "Check the port, or remove the files of the earlier installation.",
+    Diagnosis.NODE_WITHOUT_CERTIFICATES: (
+        "Set a CA file, a client certificate and its key: SSH then forwards the port."
+    ),
+    Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key (--cert, --key).",
+    Diagnosis.CLIENT_CERTIFICATE_UNUSABLE: _RENEWAL,
+    Diagnosis.CLIENT_CERTIFICATE_EXPIRED: f"Renew it. {_RENEWAL}",
+    Diagnosis.CLIENT_CERTIFICATE_NOT_YET_VALID: _CLOCK,
+    Diagnosis.SERVER_CERTIFICATE_NOT_YET_VALID: _CLOCK,
+    Diagnosis.CLIENT_CERTIFICATE_FOR_SERVERS: "Use a client certificate instead of a server certificate.",
+    Diagnosis.CLIENT_CERTIFICATE_REJECTED: (
         "Use one from the CA that the {server} trusts for clients. If it is from that CA, check the {server}'s clock."
     ),
-    "not trusted: its issuer": "Set the file of that CA (--cacert).",
-    "not trusted: it is not valid for": "Connect to one of these, or set it as the TLS name (--tls-server-name).",
-    "certificate has expired": "Renew the certificate of the {server}.",
-    "CA has expired": f"Renew the CA, and replace the CA file. {_RENEWAL}",
-    "the port does not use TLS": "Check the port, or use http://; for etcd, use etcd:// without certificates.",
-    "the port requires TLS": "Set the CA file and a client certificate (--cacert, --cert, --key), or use etcds://.",
-    "the port may require https": "If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT.",
+    Diagnosis.UNKNOWN_ISSUER: "Set the file of that CA (--cacert).",
+    Diagnosis.WRONG_SERVER_NAME: "Connect to one of these, or set it as the TLS name (--tls-server-name).",
+    Diagnosis.SERVER_CERTIFICATE_EXPIRED: "Renew the certificate of the {server}.",
+    Diagnosis.CA_EXPIRED: f"Renew the CA, and replace the CA file. {_RENEWAL}",
+    Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://; for etcd, use etcd:// without certificates.",
+    Diagnosis.PORT_REQUIRES_TLS: (
+        "Set the CA file and a client certificate (--cacert, --cert, --key), or use etcds://."
+    ),
+    Diagnosis.PORT_MAY_REQUIRE_TLS: "If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT.",
+    Diagnosis.PLUGIN_BLOCKS_SOCKET: "Add /ws/cluster to the skip_paths of the gateway's plugin http_access.",
 }
-"""Advice by a part of the detail. It replaces the general advice for the cause."""
+"""They replace the general advice for the cause."""
+
+EXPIRED_IN_CLUSTER: Final = frozenset({Diagnosis.SERVER_CERTIFICATE_EXPIRED, Diagnosis.NODE_CERTIFICATE_EXPIRED})
+"""Unlike other TLS failures, these are faults of the cluster, and not of this machine's settings."""
 
 TOO_MANY_REQUESTS: Final = 429
 
@@ -216,13 +231,18 @@ _GATEWAY_REASONS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cau
 class Failure:
     """Why a request or a connection failed.
 
-    detail:        the message of the system or the server, on one line and without secrets
+    detail:        the message of the system or the server, on one line and without secrets. It is only shown
     retry_after_s: how long the server asks to wait before the next request (`Retry-After`), 0 if it does not say
     """
 
     cause: Cause
     detail: str = ""
     retry_after_s: float = 0.0
+    diagnosis: Diagnosis = Diagnosis.NONE
+
+    def message(self, server: str = SERVER) -> "FailureMessage":
+        """Return the message for the user; see `explain`."""
+        return explain(self.cause, self.detail, server, self.diagnosis)
 
 
 class CallError(Exception):
@@ -248,14 +268,14 @@ class FailureMessage:
         return f"{self.sentence} {self.next_step}".rstrip()
 
 
-def explain(cause: Cause, detail: str, server: str = SERVER) -> FailureMessage:
+def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosis = Diagnosis.NONE) -> FailureMessage:
     """Return the message for a cause. `detail` is the text of the system or the server, in its own language.
 
     server: what the connection was for, as a noun
     The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
     """
     sentence, usual_step = (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
-    next_step = next((step for part, step in _NEXT_STEPS.items() if part in detail), usual_step).format(server=server)
+    next_step = _NEXT_STEPS.get(diagnosis, usual_step).format(server=server)
     sentence = sentence.format(server=server)
     sentence = sentence[:1].upper() + sentence[1:]
     if cause is Cause.TOO_MANY_LOGINS and detail:
@@ -263,11 +283,6 @@ def explain(cause: Cause, detail: str, server: str = SERVER) -> FailureMessage:
     if detail and sentence and detail.lower() not in sentence.lower():
         sentence = f"{sentence.removesuffix('.')} ({detail})."
     return FailureMessage(sentence or detail, next_step)
-
-
-def has_server_certificate_expired(detail: str) -> bool:
-    """Return whether the detail of a failure says that. It is a fault of the cluster, unlike other TLS failures."""
-    return "certificate has expired" in detail
 
 
 def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:
@@ -290,7 +305,7 @@ def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_fa
     rest_failure: None if the request succeeded
     """
     if rest_failure is None:
-        return Failure(Cause.SOCKET_BLOCKED, socket_failure.detail)
+        return Failure(Cause.SOCKET_BLOCKED, socket_failure.detail, diagnosis=socket_failure.diagnosis)
     # The gateway limits only clients that it has authenticated.
     if rest_failure.cause in _GATEWAY_REASONS or status == TOO_MANY_REQUESTS:
         return rest_failure

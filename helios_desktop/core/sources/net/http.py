@@ -118,7 +118,7 @@ class HttpClient:
                 yield session, {"proxy": proxy, **self._tls_options()}
         except (aiohttp.ClientError, *CONNECT_ERRORS) as error:
             failure = await self._diagnose(error, proxy)
-            raise CallError(Failure(failure.cause, self.redactor.detail(failure.detail))) from None
+            raise CallError(replace(failure, detail=self.redactor.detail(failure.detail))) from None
 
     async def _diagnose(self, error: BaseException, proxy: URL | None) -> Failure:
         failure = failure_of_request(error, self._address, proxy)

@@ -9,13 +9,16 @@ from typing import Final
 import aiohttp
 from yarl import URL
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import Failure, detail_of
 from helios_desktop.core.sources.net.tls import TrustError
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
 """What can go wrong while connecting. The errors of ssl and timeouts are OSErrors."""
+EXPIRED: Final = 10
+"""OpenSSL's code for a certificate that has expired."""
+NO_TLS: Final = Diagnosis.PORT_WITHOUT_TLS, "the port does not use TLS"
 _CLOSED: Final = "closed without a response"
 _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"})
 """The reasons that OpenSSL reports if a server answers a TLS handshake in plain text."""
@@ -39,10 +42,10 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
 
     An error of another kind is raised again.
     """
-    error = ssl_error_in(error) or error
+    error, diagnosis = ssl_error_in(error) or error, Diagnosis.NONE
     match error:
         case ssl.SSLError() | TrustError() if not isinstance(error, ssl.SSLEOFError):
-            cause, text = Cause.TLS, _tls_text(error)
+            cause, (diagnosis, text) = Cause.TLS, _tls_problem(error)
         case aiohttp.ClientConnectorDNSError():
             cause, text = Cause.UNKNOWN_HOST, error.strerror or "unknown host"
         case aiohttp.WSServerHandshakeError():
@@ -58,15 +61,16 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
         case aiohttp.ClientConnectorError():
             cause, text = _cause_of_os_error(error.os_error)
         case aiohttp.ServerDisconnectedError() | aiohttp.ClientPayloadError():
-            hint = "" if address.is_encrypted else "; the port may require https"
-            cause, text = Cause.UNREACHABLE, _CLOSED + hint
+            cause, text = Cause.UNREACHABLE, _CLOSED
+            if not address.is_encrypted:
+                diagnosis, text = Diagnosis.PORT_MAY_REQUIRE_TLS, f"{_CLOSED}; the port may require https"
         case OSError():
             cause, text = _cause_of_os_error(error)
         case aiohttp.ClientError():
             cause, text = Cause.UNREACHABLE, type(error).__name__
         case _:
             raise error
-    return Failure(cause, detail_of(f"{address.host_and_port}: {text}"))
+    return Failure(cause, detail_of(f"{address.host_and_port}: {text}"), diagnosis=diagnosis)
 
 
 def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:
@@ -95,11 +99,13 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
     return Cause.UNREACHABLE, text
 
 
-def _tls_text(error: BaseException) -> str:
+def _tls_problem(error: BaseException) -> tuple[Diagnosis, str]:
     if not isinstance(error, ssl.SSLError):
-        return str(error).removesuffix(".")
+        return Diagnosis.NONE, str(error).removesuffix(".")
     if isinstance(error, ssl.SSLCertVerificationError):
-        return f"certificate not trusted: {error.verify_message}"
+        has_expired = error.verify_code == EXPIRED
+        diagnosis = Diagnosis.SERVER_CERTIFICATE_EXPIRED if has_expired else Diagnosis.SERVER_CERTIFICATE_UNTRUSTED
+        return diagnosis, f"certificate not trusted: {error.verify_message}"
     if error.reason in _PLAIN_TEXT_ERRORS:
-        return "the port does not use TLS"
-    return f"TLS failed: {error.reason or error.strerror or 'closed during the handshake'}"
+        return NO_TLS
+    return Diagnosis.NONE, f"TLS failed: {error.reason or error.strerror or 'closed during the handshake'}"

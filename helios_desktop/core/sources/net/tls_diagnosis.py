@@ -1,7 +1,4 @@
-"""Finds out what exactly is wrong with TLS. The first error rarely says that, so this connects once more.
-
-`failures.py` chooses the next step by the wording of these details.
-"""
+"""Finds out what exactly is wrong with TLS. The first error rarely says that, so this connects once more."""
 
 import asyncio
 import ssl
@@ -10,18 +7,23 @@ from contextlib import suppress
 from typing import Final
 
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
-from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error, ssl_error_in
+from helios_desktop.core.sources.net.network_errors import (
+    CONNECT_ERRORS,
+    EXPIRED,
+    NO_TLS,
+    failure_of_error,
+    ssl_error_in,
+)
 from helios_desktop.core.sources.net.streams import Receiver, certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, Tls, TrustError, client_certificate
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
 """How long after the handshake a rejection can arrive, in addition to twice the time of the handshake."""
-EXPIRED: Final = 10
 _NOT_YET_VALID: Final = 9
 _UNKNOWN_ISSUER: Final = frozenset({2, 18, 19, 20, 21})
 _WRONG_NAME: Final = frozenset({62, 64})
@@ -35,14 +37,14 @@ _ANY_SERVER: Final = Tls(skips_verify=True)
 
 async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
     """Return the failure for an error while connecting. This takes up to `PROBE_TIMEOUT_S`."""
-    inner, text = ssl_error_in(error), ""
+    inner, problem = ssl_error_in(error), None
     if isinstance(inner, ssl.SSLCertVerificationError):
-        text = await _untrusted_text(inner.verify_code, address, tls)
+        problem = await _server_problem(inner.verify_code, address, tls)
     elif _is_rejection(inner, tls):
-        text = _rejected_text(tls)
+        problem = _client_problem(tls)
     elif address.is_encrypted and _has_hung_up(error) and await _responds_in_plain_text(address):
-        text = "the port does not use TLS"
-    return _failure(address, text) if text else failure_of_error(error, address)
+        problem = NO_TLS
+    return _failure(address, *problem) if problem else failure_of_error(error, address)
 
 
 async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) -> Failure | None:
@@ -56,7 +58,7 @@ async def diagnose_closed(address: Address, tls: Tls, protocol: str = HTTP_1) ->
             except ssl.SSLError as error:
                 if "ALERT" not in str(error):
                     return None
-            return _failure(address, "the port requires TLS")
+            return _failure(address, Diagnosis.PORT_REQUIRES_TLS, "the port requires TLS")
     return None
 
 
@@ -71,7 +73,7 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
     except ssl.SSLError as error:
         if not _is_rejection(error, tls):
             raise
-        return _failure(address, _rejected_text(tls))
+        return _failure(address, *_client_problem(tls))
     try:
         with suppress(TimeoutError):
             async with asyncio.timeout(REJECTION_WITHIN_S + 2 * (time.monotonic() - since_s)):
@@ -83,11 +85,11 @@ async def find_rejection(address: Address, tls: Tls, protocol: str = HTTP_1) -> 
 
 def rejection(error: BaseException | None, address: Address, tls: Tls) -> Failure | None:
     """Return why the server has rejected this client, if the error is its alert. It does not connect."""
-    return _failure(address, _rejected_text(tls)) if _is_rejection(error, tls) else None
+    return _failure(address, *_client_problem(tls)) if _is_rejection(error, tls) else None
 
 
-def _failure(address: Address, text: str) -> Failure:
-    return Failure(Cause.TLS, detail_of(f"{address.host_and_port}: {text}"))
+def _failure(address: Address, diagnosis: Diagnosis, text: str) -> Failure:
+    return Failure(Cause.TLS, detail_of(f"{address.host_and_port}: {text}"), diagnosis=diagnosis)
 
 
 def _is_rejection(error: BaseException | None, tls: Tls) -> bool:
@@ -102,27 +104,32 @@ def _has_hung_up(error: BaseException) -> bool:
     return isinstance(getattr(error, "os_error", error), ConnectionResetError | BrokenPipeError | ssl.SSLEOFError)
 
 
-def _rejected_text(tls: Tls) -> str:
+def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
+    """Return why the server may have rejected the client certificate."""
     if not tls.cert_file:
-        return "the server requires a client certificate"
+        return Diagnosis.CLIENT_CERTIFICATE_REQUIRED, "the server requires a client certificate"
     try:
         tls.load()
     except TrustError as error:
-        return f"the renewed client certificate cannot be used: {error}".removesuffix(".")
+        text = f"the renewed client certificate cannot be used: {error}".removesuffix(".")
+        return Diagnosis.CLIENT_CERTIFICATE_UNUSABLE, text
     certificate, path = client_certificate(tls), tls.cert_file
     if certificate is None:
-        return f"the server rejected your client certificate {path}"
+        return Diagnosis.CLIENT_CERTIFICATE_REJECTED, f"the server rejected your client certificate {path}"
     if certificate.expires_s < time.time():
-        return f"your client certificate expired on {_date(certificate.expires_s)}: {path}"
+        text = f"your client certificate expired on {_date(certificate.expires_s)}: {path}"
+        return Diagnosis.CLIENT_CERTIFICATE_EXPIRED, text
     if certificate.valid_from_s > time.time():
-        return f"your client certificate is not valid before {_date(certificate.valid_from_s)}: {path}"
+        text = f"your client certificate is not valid before {_date(certificate.valid_from_s)}: {path}"
+        return Diagnosis.CLIENT_CERTIFICATE_NOT_YET_VALID, text
     if not certificate.is_for_clients:
-        return f"your client certificate lacks the usage clientAuth: {path}"
-    return f"the server rejected your client certificate, issued by {certificate.issuer}: {path}"
+        return Diagnosis.CLIENT_CERTIFICATE_FOR_SERVERS, f"your client certificate lacks the usage clientAuth: {path}"
+    text = f"the server rejected your client certificate, issued by {certificate.issuer}: {path}"
+    return Diagnosis.CLIENT_CERTIFICATE_REJECTED, text
 
 
-async def _untrusted_text(code: int, address: Address, tls: Tls) -> str:
-    """Return what is wrong with the server's certificate; "" if OpenSSL's message is all that is known."""
+async def _server_problem(code: int, address: Address, tls: Tls) -> tuple[Diagnosis, str] | None:
+    """Return what is wrong with the server's certificate; None if OpenSSL's message is all that is known."""
     name, certificate = tls.name_of(address), None
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S):
@@ -131,21 +138,25 @@ async def _untrusted_text(code: int, address: Address, tls: Tls) -> str:
         certificate = certificate_of(transport)
         transport.abort()
     if certificate is None:
-        return ""
+        return None
     if code in _UNKNOWN_ISSUER:
         trusted = tls.ca_file or "the system's certificates"
-        return f"certificate not trusted: its issuer, {certificate.issuer}, is not in {trusted}"
+        text = f"certificate not trusted: its issuer, {certificate.issuer}, is not in {trusted}"
+        return Diagnosis.UNKNOWN_ISSUER, text
     if code in _WRONG_NAME:
         hosts = ", ".join(certificate.hosts[:_MAX_HOSTS]) + (", …" if certificate.hosts[_MAX_HOSTS:] else "")
-        return f"certificate not trusted: it is not valid for {name}, but for {hosts or 'no host name'}"
+        text = f"certificate not trusted: it is not valid for {name}, but for {hosts or 'no host name'}"
+        return Diagnosis.WRONG_SERVER_NAME, text
     # With these codes, it can also be the certificate of a CA.
     if code == EXPIRED and certificate.expires_s < time.time():
-        return f"the server's certificate has expired: it was valid until {_date(certificate.expires_s)}"
+        text = f"the server's certificate has expired: it was valid until {_date(certificate.expires_s)}"
+        return Diagnosis.SERVER_CERTIFICATE_EXPIRED, text
     if code == EXPIRED:
-        return f"the certificate of the CA has expired: {tls.ca_file or certificate.issuer}"
+        return Diagnosis.CA_EXPIRED, f"the certificate of the CA has expired: {tls.ca_file or certificate.issuer}"
     if code == _NOT_YET_VALID and certificate.valid_from_s > time.time():
-        return f"the server's certificate is not valid before {_date(certificate.valid_from_s)}"
-    return ""
+        text = f"the server's certificate is not valid before {_date(certificate.valid_from_s)}"
+        return Diagnosis.SERVER_CERTIFICATE_NOT_YET_VALID, text
+    return None
 
 
 async def _responds_in_plain_text(address: Address) -> bool:

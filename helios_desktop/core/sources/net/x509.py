@@ -42,6 +42,7 @@ def read_pem(content: bytes) -> X509 | None:
 def read_der(content: bytes) -> X509 | None:
     """Return the certificate; None if it is malformed."""
     from cryptography import x509  # noqa: PLC0415 - few starts need it
+    from cryptography.x509.oid import ExtendedKeyUsageOID  # noqa: PLC0415 - the same
 
     def name_of(name: x509.Name) -> str:
         found = name.get_attributes_for_oid(x509.NameOID.COMMON_NAME)
@@ -59,7 +60,7 @@ def read_der(content: bytes) -> X509 | None:
         return None
     names = extensions.get(x509.SubjectAlternativeName, ())
     hosts = tuple(_short(name.value) for name in names if isinstance(name, x509.DNSName | x509.IPAddress))
-    for_clients = {x509.ExtendedKeyUsageOID.CLIENT_AUTH, x509.ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE}
+    for_clients = {ExtendedKeyUsageOID.CLIENT_AUTH, ExtendedKeyUsageOID.ANY_EXTENDED_KEY_USAGE}
     is_for_clients = not for_clients.isdisjoint(extensions.get(x509.ExtendedKeyUsage, for_clients))
     return X509(subject, issuer, int(valid_from.timestamp()), int(expires.timestamp()), hosts, is_for_clients)
 

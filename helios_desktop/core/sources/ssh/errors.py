@@ -6,27 +6,31 @@ None of these causes says anything about the server behind the login.
 import re
 from typing import Final
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import Failure, detail_of
 
 SSH_EXIT_CODE: Final = 255
 """Any other code is that of the remote command."""
 
 _SSH_ERRORS: Final = (
-    (Cause.SSH_HOST_KEY, r"Host key for \S+ has changed|\S+ host key for \S+ was revoked"),
-    (Cause.SSH_HOST_KEY, r"No \S+ host key is known for \S+|Host key verification failed"),
-    (Cause.SSH_DENIED, r"(\S+: )?Permission denied \([\w,@.-]*\)|Too many authentication failures"),
-    (Cause.SSH_UNUSABLE, r"Bad owner or permissions on .*|^\S+ line \d+: .*"),
-    (Cause.SSH_UNUSABLE, r"no matching [\w ]+ found"),
+    (Cause.SSH_HOST_KEY, Diagnosis.SSH_HOST_KEY_CHANGED, r"Host key for \S+ has changed"),
+    (Cause.SSH_HOST_KEY, Diagnosis.NONE, r"\S+ host key for \S+ was revoked"),
+    (Cause.SSH_HOST_KEY, Diagnosis.NONE, r"No \S+ host key is known for \S+|Host key verification failed"),
+    (Cause.SSH_DENIED, Diagnosis.NONE, r"(\S+: )?Permission denied \([\w,@.-]*\)|Too many authentication failures"),
+    (Cause.SSH_UNUSABLE, Diagnosis.NONE, r"Bad owner or permissions on .*|^\S+ line \d+: .*"),
+    (Cause.SSH_UNUSABLE, Diagnosis.NONE, r"no matching [\w ]+ found"),
     # A jump host gives the reason before the last line.
-    (Cause.SSH_UNREACHABLE, r"(?<=open failed: ).*|(?<=ssh: )(connect to|Could not resolve) .*"),
+    (Cause.SSH_UNREACHABLE, Diagnosis.SSH_UNKNOWN_HOST, r"(?<=ssh: )Could not resolve .*"),
+    (Cause.SSH_UNREACHABLE, Diagnosis.NONE, r"(?<=open failed: ).*|(?<=ssh: )connect to .*"),
 )
 _SUDO_ERRORS: Final = {
-    "must have a tty": "it requires a terminal: requiretty",
-    "not in the sudoers": "the user is not in sudoers",
-    "is not allowed to": "sudoers does not allow bash as root",
-    "may not run sudo": "the user is not in sudoers",
-    "sudo': No such file": "sudo is not installed",
+    "must have a tty": Failure(
+        Cause.SUDO, "it requires a terminal: requiretty", diagnosis=Diagnosis.SUDO_NEEDS_TERMINAL
+    ),
+    "not in the sudoers": Failure(Cause.SUDO, "the user is not in sudoers"),
+    "is not allowed to": Failure(Cause.SUDO, "sudoers does not allow bash as root"),
+    "may not run sudo": Failure(Cause.SUDO, "the user is not in sudoers"),
+    "sudo': No such file": Failure(Cause.SUDO, "sudo is not installed"),
 }
 
 
@@ -41,10 +45,10 @@ def login_failure(errors: str, exit_code: int | None) -> Failure:
     if exit_code is not None and 0 <= exit_code < SSH_EXIT_CODE:
         return Failure(Cause.SSH_UNUSABLE, f"the account cannot run commands: {last_line(errors) or 'no shell'}")
     lines = [line[:500] for line in errors.splitlines()]
-    for cause, pattern in _SSH_ERRORS:
+    for cause, diagnosis, pattern in _SSH_ERRORS:
         for line in lines:
             if found := re.search(pattern, line):
-                return Failure(cause, detail_of(found[0]))
+                return Failure(cause, detail_of(found[0]), diagnosis=diagnosis)
     return Failure(Cause.SSH_UNREACHABLE, last_line(errors))
 
 
@@ -55,4 +59,5 @@ def needs_password(errors: str) -> bool:
 
 def sudo_failure(errors: str) -> Failure:
     """Return why `sudo` did not run its command."""
-    return Failure(Cause.SUDO, next((text for part, text in _SUDO_ERRORS.items() if part in errors), last_line(errors)))
+    known = (failure for part, failure in _SUDO_ERRORS.items() if part in errors)
+    return next(known, Failure(Cause.SUDO, last_line(errors)))

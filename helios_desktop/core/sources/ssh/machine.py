@@ -11,7 +11,7 @@ from dataclasses import replace
 from typing import ClassVar, Final
 from weakref import WeakValueDictionary
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address, is_ssh_host, jump_hosts_text
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
@@ -207,7 +207,8 @@ class SshMachine:
 
     async def _start_master(self, conversation: Conversation) -> Master:
         if sys.platform == "win32":
-            raise CallError(Failure(Cause.SSH_UNUSABLE, "the ssh of Windows cannot share a connection"))
+            detail = "the ssh of Windows cannot share a connection"
+            raise CallError(Failure(Cause.SSH_UNUSABLE, detail, diagnosis=Diagnosis.SSH_OF_WINDOWS))
         self._settings = await self._read_settings()
         questions: asyncio.Queue[SshQuestion] = asyncio.Queue()
         is_waiting = needs_codes = False
@@ -261,16 +262,15 @@ class SshMachine:
                     channel = await self.open_as_root(master, script, *arguments)
                 except PasswordNeededError:
                     if self._machines.questions.ask is None:
-                        raise CallError(
-                            Failure(Cause.SUDO, "it needs a password, and there is no user to ask")
-                        ) from None
+                        detail = "it needs a password, and there is no user to ask"
+                        raise CallError(Failure(Cause.SUDO, detail, diagnosis=Diagnosis.SUDO_NEEDS_PASSWORD)) from None
                     if attempt < _SUDO_ATTEMPTS:
                         again = "Sorry, try again.\n" if attempt else ""
                         self._sudo_password = await conversation.answer(again + text, self._sudo_secrets)
                 else:
                     conversation.remember()
                     return await channel.read_all()
-        raise CallError(Failure(Cause.SUDO, "wrong password for sudo"))
+        raise CallError(Failure(Cause.SUDO, "wrong password for sudo", diagnosis=Diagnosis.SUDO_WRONG_PASSWORD))
 
     async def open_as_root(self, master: Master, script: str, *arguments: str) -> SshChannel:
         """Return a stream to a bash script under sudo. After `PasswordNeededError`, call `run_as_root`."""
@@ -300,8 +300,9 @@ class PasswordNeededError(Exception):
 
 def session_failure(error: NotStartedError) -> Failure:
     """Return why a command without sudo did not start."""
-    detail = "sshd refused another session" if error.is_refused_by_sshd else str(error)
-    return Failure(Cause.SSH_UNREACHABLE, detail)
+    if error.is_refused_by_sshd:
+        return Failure(Cause.SSH_UNREACHABLE, "sshd refused another session", diagnosis=Diagnosis.SSH_SESSION_LIMIT)
+    return Failure(Cause.SSH_UNREACHABLE, str(error))
 
 
 class SshMachines:

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, cast
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 
 _MAX_ERROR_BYTES: Final = 16_384
@@ -45,9 +45,11 @@ class Process(asyncio.SubprocessProtocol):
                 env={**os.environ, **(variables or {})},
                 start_new_session=True,
             )
+        except FileNotFoundError:
+            detail = detail_of(f"{command[0]} is not installed here")
+            raise CallError(Failure(Cause.SSH_UNUSABLE, detail, diagnosis=Diagnosis.SSH_NOT_INSTALLED)) from None
         except OSError as error:
-            reason = "is not installed here" if isinstance(error, FileNotFoundError) else f"failed: {error.strerror}"
-            raise CallError(Failure(Cause.SSH_UNUSABLE, detail_of(f"{command[0]} {reason}"))) from None
+            raise CallError(Failure(Cause.SSH_UNUSABLE, detail_of(f"{command[0]} failed: {error.strerror}"))) from None
 
     @property
     def id(self) -> int:

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Final, NamedTuple
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 
@@ -83,7 +83,8 @@ class Conversation:
         """
         questions = self._questions
         if questions.ask is None:
-            raise CallError(Failure(Cause.SSH_DENIED, f"no user to ask: {detail_of(text, 100)}"))
+            detail = f"no user to ask: {detail_of(text, 100)}"
+            raise CallError(Failure(Cause.SSH_DENIED, detail, diagnosis=Diagnosis.SSH_NEEDS_ANSWER))
         if not self.has_turn:
             self.has_turn = await questions.turn.acquire()
         answer = None

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.failures import explain
 
@@ -53,24 +53,13 @@ def test_token_that_resembles_a_header_is_unchanged(token: str) -> None:
     assert clean_token(token) == token
 
 
-@pytest.mark.parametrize(
-    ("cause", "detail", "next_step"),
-    [
-        (
-            Cause.TLS,
-            "the member requires a client certificate",
-            "Set a client certificate and its key (--cert, --key).",
-        ),
-        (Cause.TLS, "certificate not trusted: certificate has expired", "Renew the certificate of the member."),
-        (
-            Cause.UNREACHABLE,
-            "closed without a response; the port may require https",
-            "If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT.",
-        ),
-    ],
-)
-def test_next_step_fits_the_detail(cause: Cause, detail: str, next_step: str) -> None:
-    assert explain(cause, detail, "member").next_step == next_step
+def test_next_step_depends_on_the_diagnosis_and_not_on_the_detail() -> None:
+    advice = "Renew the certificate of the member."
+    assert explain(Cause.TLS, "", "member", Diagnosis.SERVER_CERTIFICATE_EXPIRED).next_step == advice
+    # So it is in a recording of 0.2.0, and a server can send any text.
+    message = explain(Cause.TLS, "certificate has expired", "member")
+    assert message.sentence == "TLS connection failed (certificate has expired)."
+    assert message.next_step == explain(Cause.TLS, "", "member").next_step != advice
 
 
 def test_message_without_detail_has_no_brackets() -> None:

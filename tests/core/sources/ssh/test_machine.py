@@ -13,7 +13,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
-from helios_desktop.core.sources.net.failures import CallError, explain
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.ssh import machine as machine_module
 from helios_desktop.core.sources.ssh.machine import SshMachine, SshMachines
 from tests.core.sources.ssh.nodes import PASSWORD, Laptop, User, processes, until
@@ -46,7 +46,7 @@ async def message_of(machine: SshMachine, cause: Cause) -> str:
     with pytest.raises(CallError) as raised:
         await become_root(machine)
     assert raised.value.failure.cause is cause, raised.value
-    return str(explain(cause, raised.value.failure.detail))
+    return str(raised.value.failure.message())
 
 
 async def test_passphrase_and_sudo_password_are_asked_once_for_all_nodes_and_reconnects(laptop: Laptop) -> None:

@@ -18,11 +18,11 @@ from helios_desktop.core.sources.etcd_distributions import CLIENT_PORTS, DEFAULT
 from helios_desktop.core.sources.net.address import Address, AddressError, socket_address, split_location
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, EXPIRED, failure_of_error
 from helios_desktop.core.sources.net.proxies import proxy_of
 from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2
-from helios_desktop.core.sources.net.tls_diagnosis import EXPIRED, diagnose, diagnose_closed
+from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0

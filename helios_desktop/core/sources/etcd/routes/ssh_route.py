@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from typing import Final
 
-from helios_desktop.core.model.observation import Cause, ToolAccess
+from helios_desktop.core.model.observation import Cause, Diagnosis, ToolAccess
 from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
 from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog
 from helios_desktop.core.sources.etcd.responses import Member, split_url
@@ -88,8 +88,8 @@ class SshStream:
         if self.site.distribution is not None:
             return self.site.tls_failure(self.site.distribution, errors, is_new=is_new)
         if is_new and await self.site.read_certificate_expiry(self.address) is not None:
-            name = self.site.machine.name
-            return Failure(Cause.TLS, f"etcd uses TLS, but {name} has no certificates in a known place")
+            detail = f"etcd uses TLS, but {self.site.machine.name} has no certificates in a known place"
+            return Failure(Cause.TLS, detail, diagnosis=Diagnosis.NODE_WITHOUT_CERTIFICATES)
         return None
 
 

@@ -11,7 +11,7 @@ import ssl
 from dataclasses import dataclass
 from typing import Final
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.etcd.node_log import SCRIPT, LogRequest, NodeLog, read_output
 from helios_desktop.core.sources.etcd_distributions import DEFAULT_PORT, DISTRIBUTIONS, Distribution
 from helios_desktop.core.sources.net.address import Address
@@ -45,6 +45,7 @@ _RELAY: Final = 'exec 3<>"/dev/tcp/$1/$2" || exit; exec cat 4< <(exec 2>&-; cat 
 _LISTENER: Final = re.compile(r" ([0-9A-F]{8}|[0-9A-F]{32}):[0-9A-F]{4} ")
 _FOUND: Final = re.compile(r"found ([0-9]{1,3}) (/[\w/.@+-]{1,500})", re.ASCII)
 _TIMED_OUT: Final = "124"
+_IF_MISSING: Final = {"bash": Diagnosis.NODE_WITHOUT_BASH, "openssl": Diagnosis.NODE_WITHOUT_OPENSSL}
 
 
 @dataclass
@@ -88,7 +89,8 @@ class Site:
     def _require(self, *programs: str) -> None:
         for program in programs:
             if program not in self.programs:
-                raise CallError(Failure(Cause.SSH_UNUSABLE, f"{self.machine.name} has no {program}"))
+                detail = f"{self.machine.name} has no {program}"
+                raise CallError(Failure(Cause.SSH_UNUSABLE, detail, diagnosis=_IF_MISSING[program]))
 
     async def locate(self, port: int) -> Address:
         """Return where the machine reaches this port of the member, if something listens there. It needs no sudo."""
@@ -175,21 +177,27 @@ class Site:
     def tls_failure(self, files: Distribution, errors: str, *, is_new: bool) -> Failure | None:
         """Return what the messages of `open_tls` say about its end; None if the connection was just closed."""
         if "openssl: not found" in errors:
-            return Failure(Cause.SSH_UNUSABLE, f"{self.machine.name} has no openssl for root")
+            text = f"{self.machine.name} has no openssl for root"
+            return Failure(Cause.SSH_UNUSABLE, text, diagnosis=Diagnosis.NODE_WITHOUT_OPENSSL)
         if "verify error" in errors and "verify failed" in errors:
             reason = errors.rpartition("verify error")[2].partition("\n")[0].rpartition(":")[2]
             text = f"etcd's certificate is not trusted by the node's CA: {reason}"
+            diagnosis = Diagnosis.NODE_CERTIFICATE_EXPIRED if "expired" in reason else Diagnosis.NODE_DISTRUSTS_SERVER
         elif is_new and "Certificate will expire" in errors:  # so `-checkend 0` words it
             text = f"the node's client certificate has expired: {files.cert_file}"
+            diagnosis = Diagnosis.NODE_CERTIFICATE_EXPIRED
         elif re.search(r"alert number (?!0\b)", errors):
             text = f"the node's client certificate was rejected by etcd: {files.cert_file}"
+            diagnosis = Diagnosis.NODE_CERTIFICATE_UNUSABLE
         elif re.search("(?i)unable to load|could not (open|read|find)|key values mismatch", errors):
             text = f"the node's client certificate cannot be loaded: {files.cert_file}"
+            diagnosis = Diagnosis.NODE_CERTIFICATE_UNUSABLE
         elif "wrong version number" in errors or "packet length too long" in errors:
             text = f"the node has the certificates of {files.name}, but this port has no TLS"
+            diagnosis = Diagnosis.NODE_PORT_WITHOUT_TLS
         else:
             return None
-        return Failure(Cause.TLS, detail_of(text))
+        return Failure(Cause.TLS, detail_of(text), diagnosis=diagnosis)
 
 
 async def visit(machine: SshMachine, target: str) -> Site:

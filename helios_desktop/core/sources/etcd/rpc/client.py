@@ -13,7 +13,7 @@ from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 
 from helios_desktop.core.model.messages import MAX_MEMBERS
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.etcd.routes.route import Route
 from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.etcd.rpc.channel import GrpcChannel
@@ -163,6 +163,8 @@ class EtcdClient:
             return Failure(Cause.NOT_ADMIN, detail)
         if error.status is Status.UNIMPLEMENTED or "content-type" in text:
             return Failure(Cause.NOT_FOUND, detail)
+        if "has been compacted" in text:
+            return Failure(Cause.SERVER_ERROR, detail, diagnosis=Diagnosis.REVISION_COMPACTED)
         return Failure(Cause.SERVER_ERROR, detail)
 
 

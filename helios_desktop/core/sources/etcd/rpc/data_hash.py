@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from helios_desktop.core.model.observation import Diagnosis
 from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.etcd.rpc.client import EtcdClient
 from helios_desktop.core.sources.net.failures import CallError
@@ -18,7 +19,7 @@ async def hash_data(shared: EtcdClient, revision: int, comparison: int) -> str:
     try:
         text = await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S, revision=revision)
     except CallError as error:
-        if not revision or "has been compacted" not in error.failure.detail:
+        if not revision or error.failure.diagnosis is not Diagnosis.REVISION_COMPACTED:
             raise
         # Before etcd 3.6, this is the only way to hash a database that was compacted at its latest revision.
         revision, text = 0, await client.read(Call.DATA_HASH, DATA_HASH_TIMEOUT_S)

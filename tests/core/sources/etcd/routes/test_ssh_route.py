@@ -73,7 +73,7 @@ def endpoint_of(member: FakeMember, login: str = "Prod", host: str = "127.0.0.1"
 async def message_of(watched: Watched, cause: Cause) -> str:
     await watched.until(lambda: watched.phases[1:] and watched.phases[-1][1] is cause)
     change = connection_change([one for one in watched.observations if one.kind is Kind.CONNECTION][-1])
-    return str(explain(change.cause, change.detail))
+    return str(explain(change.cause, change.detail, diagnosis=change.diagnosis))
 
 
 @contextlib.asynccontextmanager
