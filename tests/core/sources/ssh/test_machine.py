@@ -18,6 +18,8 @@ from helios_desktop.core.sources.ssh import machine as machine_module
 from helios_desktop.core.sources.ssh.machine import SshMachine, SshMachines
 from tests.core.sources.ssh.nodes import PASSWORD, Laptop, User, processes, until
 
+pytestmark = pytest.mark.real_server
+
 SUDO_WITH_PASSWORD = "admin ALL=(ALL) ALL"
 
 
@@ -206,8 +208,6 @@ async def test_command_never_gets_a_sudo_password_that_is_no_longer_needed(lapto
 _PROGRAM = """
 import asyncio
 from tests.core.sources.ssh.test_machine import machines_of
-
-pytestmark = pytest.mark.real_server
 
 async def wait(*_question):
     print(flush=True)
