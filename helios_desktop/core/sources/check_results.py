@@ -1,13 +1,13 @@
 """The steps of a connection check, and their results. `monitor/connection_check.py` runs them."""
 
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping
 from enum import StrEnum
 from typing import Final
 
 from msgspec import Struct
 
-from helios_desktop.core.model.observation import Cause
-from helios_desktop.core.sources.net.failures import SERVER, Failure, explain
+from helios_desktop.core.model.observation import Cause, Diagnosis
+from helios_desktop.core.sources.net.failures import SERVER, Failure
 
 WATCH_S: Final = 6.0
 """Slightly more than a Helios gateway's status period."""
@@ -17,20 +17,16 @@ STATUS_WITHIN_S: Final = 12.0
 
 
 class CheckStep(StrEnum):
-    """The steps of all sources. `Source.check_plan` says which of them apply, and in which order."""
+    """The steps of all sources. `LiveSource.check_plan` says which of them apply, and in which order."""
 
     ADDRESS = "address"
     TLS = "tls"
-    HTTP = "http"
     LOGIN = "login"
-    CREDENTIALS = "credentials"
-    ADMIN = "admin"
     SOCKET = "socket"
     STATUS = "status"
     DIALECT = "dialect"
     CLOCK = "clock"
     KINDS = "kinds"
-    LIMIT = "limit"
     CLIENT_CERTIFICATE = "client_certificate"
     SSH_LOGIN = "ssh_login"
     SUDO = "sudo"
@@ -43,16 +39,12 @@ class CheckStep(StrEnum):
 _NAMES: Final = {
     CheckStep.ADDRESS: "Address",
     CheckStep.TLS: "TLS",
-    CheckStep.HTTP: "HTTP",
-    CheckStep.LOGIN: "Login path",
-    CheckStep.CREDENTIALS: "Credentials",
-    CheckStep.ADMIN: "Administrator",
+    CheckStep.LOGIN: "Login",
     CheckStep.SOCKET: "WebSocket",
     CheckStep.STATUS: "First status",
     CheckStep.DIALECT: "Protocol",
     CheckStep.CLOCK: "Clock",
     CheckStep.KINDS: "Message types",
-    CheckStep.LIMIT: "Rate limit",
     CheckStep.CLIENT_CERTIFICATE: "Client certificate",
     CheckStep.SSH_LOGIN: "SSH login",
     CheckStep.SUDO: "sudo",
@@ -67,7 +59,7 @@ class Outcome(StrEnum):
     """How a step ended."""
 
     OK = "ok"
-    FAILED = "failed"  # the steps that require it are skipped
+    FAILED = "failed"  # the later steps are skipped
     SKIPPED = "skipped"
     NOTE = "note"  # a warning: the other steps can still succeed
 
@@ -85,6 +77,7 @@ class Verdict(Struct, frozen=True):
     advice: str = ""
     cause: Cause = Cause.NONE
     brief: str = ""
+    diagnosis: Diagnosis = Diagnosis.NONE
 
 
 class CheckResult(Struct, frozen=True):
@@ -106,6 +99,7 @@ class CheckResult(Struct, frozen=True):
     advice: str = ""
     cause: Cause = Cause.NONE
     brief: str = ""
+    diagnosis: Diagnosis = Diagnosis.NONE
 
 
 def ok(text: str, brief: str = "") -> Verdict:
@@ -123,10 +117,10 @@ def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Verdict:
     return Verdict(Outcome.NOTE, text, advice, cause)
 
 
-def failed(failure: Failure, advice: str = "", server: str = SERVER) -> Verdict:
-    """Return the finding of a step that failed. `advice` replaces the usual next step; see `explain` for `server`."""
-    explanation = explain(failure.cause, failure.detail, server)
-    return Verdict(Outcome.FAILED, explanation.sentence, advice or explanation.next_step, failure.cause)
+def failed(failure: Failure, server: str = SERVER) -> Verdict:
+    """Return the finding of a step that failed. See `explain` for `server`."""
+    message = failure.message(server)
+    return Verdict(Outcome.FAILED, message.sentence, message.next_step, failure.cause, diagnosis=failure.diagnosis)
 
 
 def step_name(step: CheckStep) -> str:
@@ -137,18 +131,5 @@ def step_name(step: CheckStep) -> str:
 RunStep = Callable[[], Awaitable[Verdict]]
 
 
-Steps = Sequence[tuple[CheckStep, RunStep]]
+Steps = Mapping[CheckStep, RunStep]
 """How to run each step."""
-
-
-class CheckOptions(Struct, frozen=True):
-    """How a source runs its steps.
-
-    now_ns:       the wall clock; must never go back
-    watch_s:      how long to count messages
-    status_s:     how long to wait for the first status
-    """
-
-    now_ns: Callable[[], int]
-    watch_s: float
-    status_s: float
