@@ -13,8 +13,6 @@ from typing import Final
 
 import pytest
 
-from helios_desktop.cli.commands import doctor
-from helios_desktop.cli.diagnostics import QtFacts
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_gateway import cli
 from helios_gateway.demo.embedded_gateway import embedded_gateway
@@ -71,7 +69,6 @@ async def test_helios_desktop_commands_in_the_docs_work(
     monkeypatch.chdir(tmp_path)
     for name in ("CONFIG", "DATA", "STATE"):
         monkeypatch.setenv(f"XDG_{name}_HOME", str(tmp_path))
-    monkeypatch.setattr(doctor, "probe_qt", lambda: QtFacts(missing="PySide6"))
     for number, lines in enumerate(real_lines("stops").values(), 1):
         (tmp_path / f"cp{number}.log").write_bytes(b"".join(lines))
     ran = set()

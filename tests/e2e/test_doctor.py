@@ -6,14 +6,13 @@ import sys
 from pathlib import Path
 
 from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
-from tests.programs import needs_qt
 
 FAILING = """
 import sys
 from helios_desktop import __main__
 from helios_desktop.cli.commands import doctor
 
-async def fail(machine, **options):
+def fail(*files, **options):
     raise LookupError("hunter2")
 
 doctor.doctor = fail
@@ -24,17 +23,11 @@ LOG = ".local/state/helios-desktop/helios-desktop.log"
 KILLED = FAILING.replace('raise LookupError("hunter2")', "import ctypes; ctypes.string_at(0)")
 
 
-@needs_qt
 def test_doctor_works_without_qt_and_without_a_display(tmp_path: Path) -> None:
     code, out, err = run(["-c", WITHOUT_QT, "doctor", "--json"], {}, tmp_path)
     steps = {record["step"]: record["outcome"] for record in map(json.loads, out.splitlines())}
     assert (code, err) == (0, "")
-    assert [steps[step] for step in ("windows", "display", "fonts", "drawing")] == ["ok", "note", "ok", "ok"]
-
-
-def test_missing_qt_package_is_named(tmp_path: Path) -> None:
-    code, out, _ = run(["-c", WITHOUT_QT, "doctor", "--probe-display"], {}, tmp_path)
-    assert (code, json.loads(out)["missing"]) == (0, "pyqtgraph")
+    assert (steps["windows"], steps["settings"]) == ("note", "ok")
 
 
 def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tmp_path: Path) -> None:
