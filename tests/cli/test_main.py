@@ -177,7 +177,6 @@ def test_source_can_be_a_recording_or_logs(started: Callable[[str], desktop.Star
         (f"changes {PART} --json --utc", "changes", ChangesOptions(as_json=True, zone=UTC, bounds=BOUNDS)),
         (f"trim {PART} --out b", "trim", TrimOptions(A, B, BOUNDS)),
         ("trim a.helios --last 1h --out b", "trim", TrimOptions(A, B, TimeRange(BeforeEnd(3600 * NS)))),
-        ("trim a.helios --recover --force --out b", "recover", TrimOptions(A, B, overwrites=True)),
     ],
 )
 def test_options_reach_the_command(line: str, function: str, value: object, passed: Passed) -> None:
@@ -253,7 +252,6 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "trim a.helios --last 3 --since 10:30 --out b",
         "trim a.helios --last 3x --out b",
         "trim a.helios --last 3",
-        "trim a.helios --recover --last 3 --out b",
         "tail a.helios --notify",
         "tail --demo --speed nan",
         "check",

@@ -17,7 +17,7 @@ from helios_desktop.cli.commands.export import ExportOptions, export
 from helios_desktop.cli.commands.info import InfoOptions, info
 from helios_desktop.cli.commands.report import report
 from helios_desktop.cli.commands.tail import TailOptions, tail_recording
-from helios_desktop.cli.commands.trim import TrimOptions, recover, trim
+from helios_desktop.cli.commands.trim import TrimOptions, trim
 from helios_desktop.cli.event_lines import line_formatter
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.output import run_job
@@ -156,10 +156,10 @@ async def test_info_contents(recorded: tuple[Path, list[Event]], err: OutputStre
     assert any(line.split() == ["1", "malformed"] for line in text.splitlines())
 
 
-async def test_info_check_finds_damage_and_recover_saves_the_rest(
+async def test_info_check_finds_damage(
     recorded: tuple[Path, list[Event]], out: OutputStream, err: OutputStream
 ) -> None:
-    path, events = recorded
+    path, _events = recorded
     content = bytearray(path.read_bytes())
     with JournalReader(path) as reader:
         (root,) = reader.connection.execute("SELECT rootpage FROM sqlite_schema WHERE name = 'event_type'").fetchone()
@@ -168,9 +168,6 @@ async def test_info_check_finds_damage_and_recover_saves_the_rest(
     with pytest.raises(CommandError, match="is damaged") as caught:
         await info(path, InfoOptions(False, True), out=out, err=err)
     assert caught.value.code == ExitCode.FAILURE
-    whole = path.with_name("whole.helios")
-    assert await recover(TrimOptions(path, whole), now_ns=START_NS, err=err) == ExitCode.SUCCESS
-    assert extent_of(whole).events == len(events)
 
 
 async def test_commands_in_errors_quote_names_with_spaces(recorded: tuple[Path, list[Event]], tmp_path: Path) -> None:
@@ -178,7 +175,7 @@ async def test_commands_in_errors_quote_names_with_spaces(recorded: tuple[Path, 
     with pytest.raises(CommandError, match=r"info '\S+/last night.helios'”"):
         resolve_range(path, TimeRange(since=START_NS + 3600 * NS), None)
     path.write_bytes(path.read_bytes()[:5000])
-    with pytest.raises(CommandError, match=r"--out 'last night-recovered.helios'$"):
+    with pytest.raises(CommandError, match=r"sqlite3 '\S+/last night.helios' .recover$"):
         extent_of(path)
 
 
@@ -296,8 +293,7 @@ async def test_missing_folder_is_found_before_reading(recorded: tuple[Path, list
     path, _events = recorded
     out = path.parent / "absent" / "z.helios"
     wanted = TrimOptions(path, out, TimeRange(since=BeforeEnd(30 * NS)))
-    for work in (trim, recover):
-        with pytest.raises(CommandError, match="absent") as caught:
-            await work(wanted, now_ns=START_NS, err=err)
-        assert caught.value.code == ExitCode.FAILURE
+    with pytest.raises(CommandError, match="absent") as caught:
+        await trim(wanted, now_ns=START_NS, err=err)
+    assert caught.value.code == ExitCode.FAILURE
     assert not out.parent.exists()

@@ -5,7 +5,9 @@ import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import tzinfo
+from functools import partial
 from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Final, TextIO
 
 import click
@@ -20,21 +22,22 @@ from helios_desktop.cli.signals import caught_signals
 from helios_desktop.cli.source_options import GivenSource, cluster_argument, open_cluster_config
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.journal.files import RecordingError, check_recording
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.recordings.parts import PartFolder
+from helios_desktop.core.recordings.fetching import download_part, split_hours
 from helios_desktop.core.recordings.saving import Creator, concatenate
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, InstantError, resolve
 from helios_desktop.core.sources.net.failures import CallError, Failure, explain
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import write_error
+from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
 
 _DAY_NS: Final = 86_400 * NS
-_RESUME_HINT: Final = " Run the same command again to resume."
 
 
 @dataclass(frozen=True)
@@ -79,7 +82,7 @@ async def command(
 async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callable[[], int], err: TextIO) -> int:
     """Save a part of the gateway's recording as a new one, by default the last day. Returns the exit code.
 
-    If it is interrupted, the same command continues where it ended. Raises `CommandError`.
+    If it is interrupted, nothing is saved. Raises `CommandError`.
     """
     path, at_ns = options.path, now_ns()
     check_new_file(path, overwrites=options.overwrites)
@@ -88,11 +91,11 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
     except InstantError as error:
         raise CommandError(ExitCode.USAGE, str(error)) from None
     try:
-        folder = PartFolder(path)
+        scratch = TemporaryDirectory(".parts", ".", path.parent, ignore_cleanup_errors=True)
     except OSError as error:
         raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
-    try:
-        parts = await _fetch_until_signal(config, since_ns, until_ns, folder, path, err)
+    with scratch as folder:
+        parts = await _fetch_until_signal(config, since_ns, until_ns, Path(folder), path, err)
         manifest = await run_job(
             lambda progress, is_cancelled: concatenate(
                 parts, path, Creator(program_version(), at_ns), progress=progress, is_cancelled=is_cancelled
@@ -101,20 +104,14 @@ async def fetch(config: ClusterConfig, options: FetchOptions, *, now_ns: Callabl
             failures=SAVE_ERRORS,
             err=err,
         )
-    except BaseException:
-        if not folder.is_resumable:
-            folder.remove()
-        raise
-    folder.remove()
     print_saved(path, manifest, err)
     return ExitCode.SUCCESS
 
 
 async def _fetch_until_signal(
-    config: ClusterConfig, since_ns: int, until_ns: int, folder: PartFolder, path: Path, err: TextIO
+    config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, path: Path, err: TextIO
 ) -> list[Path]:
     """Return one recording per hour with data. Raises `CommandError`."""
-    hint = _RESUME_HINT if folder.is_resumable else ""
     stopped: list[CommandResult] = []
     line = ProgressLine(err)
     fetching = asyncio.create_task(_fetch_all(config, since_ns, until_ns, folder, line), name="fetch")
@@ -129,17 +126,16 @@ async def _fetch_until_signal(
     except asyncio.CancelledError:
         if not stopped:
             raise
-        raise CommandError(stopped[0].code, f"Interrupted.{hint}") from None
+        raise CommandError(stopped[0].code, "Interrupted; nothing was saved.") from None
     except CallError as error:
-        raise _command_error(error.failure, hint) from None
+        raise _command_error(error.failure) from None
     except RecordingError as error:
         raise CommandError(ExitCode.FAILURE, f"The recorder sent an invalid recording. {error}") from None
     except OSError as error:
-        raise CommandError(ExitCode.FAILURE, f"{write_error(path, error)}{hint}") from None
+        raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
     finally:
         line.clear()
     if not parts:
-        folder.remove()
         since, until = (log_time_text(time_ns, None) for time_ns in (since_ns, until_ns))
         hint = "Only a recorder (helios-gateway --cluster) records, and only while it is running."
         raise CommandError(ExitCode.FAILURE, f"Nothing was recorded between {since} and {until}. {hint}")
@@ -162,24 +158,27 @@ def find_range(options: FetchOptions, now_ns: int) -> tuple[int, int]:
 
 
 async def _fetch_all(
-    config: ClusterConfig, since_ns: int, until_ns: int, folder: PartFolder, line: ProgressLine
+    config: ClusterConfig, since_ns: int, until_ns: int, folder: Path, line: ProgressLine
 ) -> list[Path]:
-    """Return one recording per hour with data. Raises the errors of `PartFolder.fetch`."""
+    """Download one recording per hour with data into `folder`. Raises `CallError`, `RecordingError` and OSError."""
     open_download = SOURCES[config.address.source].open_download
     if open_download is None:
         raise CallError(Failure(Cause.NOT_FOUND))
     parts: list[Path] = []
     line.show("helios-desktop: connecting")
     async with open_download(config.endpoint(config.address)) as download:
-        async for start_ns, part in folder.fetch(download, str(config.address), since_ns, until_ns):
-            parts.append(part)
-            line.show(f"helios-desktop: fetched back to {log_time_text(start_ns, None)}")
+        for start_ns, end_ns in split_hours(since_ns, until_ns):
+            part = folder / f"{start_ns}{RECORDING_SUFFIX}"
+            if await download_part(download, start_ns, end_ns, part):
+                await in_thread(partial(check_recording, part))
+                parts.append(part)
+                line.show(f"helios-desktop: fetched back to {log_time_text(start_ns, None)}")
     return parts
 
 
-def _command_error(failure: Failure, hint: str) -> CommandError:
+def _command_error(failure: Failure) -> CommandError:
     if failure.cause is Cause.NOT_FOUND:
         sentence = "This server is not a recorder. Only helios-gateway --cluster keeps a history."
         return CommandError(ExitCode.FAILURE, sentence)
     message = explain(failure.cause, failure.detail)
-    return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step}{hint}")
+    return CommandError(exit_code_for(failure.cause), f"{message.sentence} {message.next_step}")

@@ -20,7 +20,7 @@ from helios_desktop.cli.recordings import check_new_file, print_saved
 from helios_desktop.cli.source_options import GivenSource, cluster_argument
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.errors import FAILURES, reason_of
-from helios_desktop.core.journal.files import unreadable
+from helios_desktop.core.journal.files import recovery_advice, unreadable
 from helios_desktop.core.journal.manifest import (
     BETWEEN_RUNS,
     DELETED,
@@ -113,8 +113,7 @@ def _missing_data(path: Path, recorded: RecordingResult, gaps: Sequence[MissingS
     """Return sentences about what is missing in the recording, and how to find it; none if it is complete."""
     sentences = [] if recorded.is_complete else [recorded.missing_data]
     if recorded.damaged_file is not None:
-        advice = "“helios-desktop trim --recover” recovers whatever is still readable."
-        sentences.append(f"The damaged file is now {recorded.damaged_file}; {advice}")
+        sentences.append(f"The damaged file is now {recorded.damaged_file}. {recovery_advice(recorded.damaged_file)}")
     missing = sum(gap.reason not in (BETWEEN_RUNS, DELETED) for gap in gaps)
     if missing and not sentences:
         count = "a gap" if missing == 1 else f"{missing} gaps"

@@ -1,4 +1,4 @@
-"""`helios-desktop trim`: saves a part of a recording, or what can be read of a damaged one."""
+"""`helios-desktop trim`: saves a part of a recording."""
 
 import sys
 from dataclasses import dataclass
@@ -12,13 +12,12 @@ from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import given_logs, recording_argument
-from helios_desktop.cli.output import print_message, run_job
+from helios_desktop.cli.output import run_job
 from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file, print_saved, resolve_range
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.journal.manifest import Manifest
-from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.recordings.saving import Creator, Rebuilt, rebuild, save
+from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant
 from helios_desktop.core.system.threads import IsCancelled, Progress
 from helios_desktop.core.system.version import program_version
@@ -45,26 +44,19 @@ class TrimOptions:
     type=time_options.span_ns,
     help="Keep only the end: seconds, or a time like 30m or 1h30m.",
 )
-@click.option(
-    "--recover", "recovers", is_flag=True, help="Recover whatever is still readable from a damaged recording."
-)
 @time_options.utc("Times of day are in UTC instead of local time.")
 @recording_argument
-async def command(
-    *, since: Instant | None, until: Instant | None, last_ns: int | None, recovers: bool, **values: Any
-) -> int:
+async def command(*, since: Instant | None, until: Instant | None, last_ns: int | None, **values: Any) -> int:
     """Save part of a recording as a new recording."""
     bounds = TimeRange(since, until)
     if last_ns is not None:
         if not bounds.is_open:
             raise click.UsageError("use either --last, or --since and --until, not both.")
         bounds = TimeRange(since=BeforeEnd(last_ns))
-    if recovers and not bounds.is_open:
-        raise click.UsageError("--recover saves the whole recording: trim the new one afterwards.")
-    if bounds.is_open and not recovers and not given_logs.get():
+    if bounds.is_open and not given_logs.get():
         raise click.UsageError("no part given: use --last, or --since and --until.")
     options = TrimOptions(bounds=bounds, **values)
-    return await (recover if recovers else trim)(options, now_ns=make_clock()(), err=sys.stderr)
+    return await trim(options, now_ns=make_clock()(), err=sys.stderr)
 
 
 async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
@@ -85,25 +77,4 @@ async def trim(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
         )
 
     print_saved(options.path, await run_job(work, "writing", failures=SAVE_ERRORS, err=err), err)
-    return ExitCode.SUCCESS
-
-
-async def recover(options: TrimOptions, *, now_ns: int, err: TextIO) -> int:
-    """Save what can still be read of a damaged recording as a new one, with gaps for the rest.
-
-    Returns the exit code. Raises `CommandError`.
-    """
-    path, creator = options.recording, Creator(program_version(), now_ns)
-    check_new_file(options.path, overwrites=options.overwrites)
-
-    def work(progress: Progress, is_cancelled: IsCancelled) -> Rebuilt:
-        return rebuild(path, options.path, creator, progress=progress, is_cancelled=is_cancelled)
-
-    rebuilt = await run_job(work, "reading", failures=SAVE_ERRORS, err=err)
-    if rebuilt.lost:
-        gaps = "a gap" if rebuilt.lost == 1 else "gaps"
-        print_message(
-            err, f"At least {plural(rebuilt.lost, 'record')} could not be read; the new recording has {gaps} there."
-        )
-    print_saved(options.path, rebuilt.manifest, err)
     return ExitCode.SUCCESS

@@ -7,7 +7,6 @@ import re
 import zlib
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from typing import Annotated, Final, NamedTuple, cast
 
 import msgspec
@@ -29,7 +28,6 @@ _MAX_TEXT: Final = 17 * 1024 * 1024
 _MAX_LINE_BYTES: Final = 3 * _MAX_TEXT
 """If a control character counts as one byte. An invalid byte of a message has become a character of three."""
 _FOUR_BYTES: Final = re.compile("[\U00010000-\U0010ffff]")
-_DAMAGED_STEP: Final = 64
 
 _Count = Annotated[int, Meta(ge=0, le=2**31)]
 PeriodicCounts = dict[str, dict[str, _Count]]
@@ -152,7 +150,7 @@ def inflate(packed: object) -> bytes:
         raise DamagedError("compressed data in it is invalid, or has an impossible size") from None
 
 
-def _decode_line(line: bytes | bytearray) -> ChunkLine:
+def _decode_line(line: bytes) -> ChunkLine:
     # msgspec checks the length of a text only after it was decoded, to up to four bytes per character.
     if len(line) > _MAX_LINE_BYTES and len(line) - 5 * line.replace(b"\\\\", b"").count(b"\\u00") > _MAX_LINE_BYTES:
         raise msgspec.ValidationError("the line is too long")
@@ -192,20 +190,3 @@ def numbered(lines: Sequence[ChunkLine], header: ChunkHeader) -> Iterator[tuple[
     for seq, line in enumerate(lines, header.first_seq):
         yield seq, event, line
         event += line.events
-
-
-def readable_observations(packed: bytes) -> Iterator[Observation | None]:
-    """Yield the observations of a damaged chunk up to the damage, None for each one that cannot be read."""
-    inflater, data = zlib.decompressobj(), bytearray()
-    max_bytes = min(compression.MAX_BYTES, compression.MAX_RATIO * len(packed))
-    with suppress(zlib.error):
-        for at in range(0, len(packed), _DAMAGED_STEP):
-            data += inflater.decompress(packed[at : at + _DAMAGED_STEP])
-            if inflater.eof or len(data) > max_bytes:
-                break
-    # The last line can be wrong before zlib notices the damage.
-    for line in data.split(b"\n", MAX_LINES)[: -1 if inflater.eof else -2]:
-        try:
-            yield _decode_line(line).observation()
-        except (msgspec.MsgspecError, UnicodeError):
-            yield None

@@ -155,7 +155,7 @@ def open_to_read(path: Path) -> GuardedConnection:
                 connection.guard(path)
                 schema.check(connection)
             except sqlite3.OperationalError as error:
-                check_readable_without_wal(path, error)
+                _check_readable_without_wal(path, error)
                 connection.close()
                 connection = _connect_guarded(f"{path.resolve().as_uri()}?mode=ro&immutable=1")
                 connection.guard(path)
@@ -167,43 +167,6 @@ def open_to_read(path: Path) -> GuardedConnection:
         connection.close()
         raise
     return connection
-
-
-def open_damaged(path: Path) -> GuardedConnection:
-    """Open a file that `open_to_read` may refuse, without checking its schema. Read only its `unaltered_tables`.
-
-    Raises the same errors as `open_to_read`.
-    """
-    _check_sqlite()
-    uri = f"{path.resolve().as_uri()}?mode=ro"
-    connection = _connect_guarded(uri)
-    try:
-        connection.guard(path)
-        try:
-            _ignore_damage(connection)
-        except sqlite3.OperationalError as error:
-            check_readable_without_wal(path, error)
-            connection.close()
-            connection = _connect_guarded(f"{uri}&immutable=1")
-            connection.guard(path)
-            _ignore_damage(connection)
-    except BaseException:
-        connection.close()
-        raise
-    return connection
-
-
-def _ignore_damage(connection: sqlite3.Connection) -> None:
-    """Read as much of a damaged file as possible."""
-    # With this, SQLite also reads a file that is too short, or that has a table with a broken statement.
-    connection.execute("PRAGMA writable_schema = ON")
-    connection.execute("PRAGMA cell_size_check = ON")
-    try:
-        connection.execute("SELECT 1 FROM sqlite_schema").fetchone()
-    except sqlite3.OperationalError:
-        raise
-    except sqlite3.DatabaseError:
-        pass  # SQLite reports a damaged schema once, and then uses what it could read of it
 
 
 def _check_small_tables(connection: sqlite3.Connection) -> None:
@@ -263,7 +226,7 @@ def check_types(kind: type[T], row: object) -> T:
         raise wrong_type_error() from None
 
 
-def check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> None:
+def _check_readable_without_wal(path: Path, error: sqlite3.OperationalError) -> None:
     """Return if a file that SQLite could not open can be read without its log: the folder is read-only, the log empty.
 
     Otherwise raise `error`, or `SeparateWalError` if the log has contents.

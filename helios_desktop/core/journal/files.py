@@ -32,7 +32,6 @@ from helios_desktop.core.journal.errors import (
     reason_of,
 )
 from helios_desktop.core.journal.manifest import MANIFEST, Manifest, encode_manifest, find_manifest
-from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, is_locked, move_existing, remove, restore_moved
 
@@ -41,14 +40,7 @@ _MAGIC: Final = b"SQLite format 3\x00"
 
 
 class RecordingError(Exception):
-    """One or two whole sentences for the user: which file, what is wrong, what to do.
-
-    is_damaged: `core/recordings/saving.py` can make a new recording from what is still readable
-    """
-
-    def __init__(self, sentence: str, *, is_damaged: bool = False) -> None:
-        super().__init__(sentence)
-        self.is_damaged = is_damaged
+    """One or two whole sentences for the user: which file, what is wrong, what to do."""
 
 
 class NothingRecordedError(RecordingError):
@@ -87,15 +79,17 @@ def check_recording(path: Path) -> None:
     open_reader(path).close()
 
 
+def recovery_advice(path: Path) -> str:
+    """Return the next step for a damaged file. `docs/how-to/incident.md` has the details."""
+    return f"To save what can still be read: sqlite3 {shlex.quote(str(path))} .recover"
+
+
 def unreadable(path: Path, error: Failure) -> RecordingError:
     """Return the error for a file that could not be read."""
-    recovered = f"{path.stem}-recovered{RECORDING_SUFFIX}"
-    command = shlex.join(("helios-desktop", "trim", str(path), "--recover", "--out", recovered))
     if is_damage(error):
-        sentence = f"{path} is damaged ({damage_reason(error)}). Save what can still be read: {command}"
-        return RecordingError(sentence, is_damaged=True)
+        return RecordingError(f"{path} is damaged ({damage_reason(error)}). {recovery_advice(path)}")
     if isinstance(error, AlteredSchemaError):
-        return RecordingError(f"Cannot open {path}: {reason_of(error)}. Save what can still be read: {command}")
+        return RecordingError(f"Cannot open {path}: {reason_of(error)}. Undo that change, or use another copy.")
     if isinstance(error, FileNotFoundError):
         return RecordingError(f"{path} not found. Check whether it was moved or renamed.")
     if isinstance(error, IsADirectoryError):
@@ -117,11 +111,6 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
     else:
         sentence = f"Cannot read {path}: {reason_of(error)}. Check whether its disk is connected, then try again."
     return RecordingError(sentence)
-
-
-def nothing_readable(path: Path) -> RecordingError:
-    """Return the error for a damaged file without any readable observation."""
-    return RecordingError(f"{path} is damaged, and no observation in it can be read. Use another copy of it.")
 
 
 @contextmanager
@@ -160,8 +149,9 @@ def unwritable(path: Path, error: Failure) -> RecordingError:
     if isinstance(error, UnsupportedSqliteError):
         return RecordingError(f"Cannot write {path}: {error}. {error.ADVICE}")
     if is_damage(error) or _is_content_error(error):
-        sentence = f"Cannot write {path}: its source is damaged. Recover that first: helios-desktop trim --recover"
-        return RecordingError(sentence)
+        return RecordingError(
+            f"Cannot write {path}: its source is damaged. Check that with: helios-desktop info --check"
+        )
     sentence = (
         f"Cannot write {path}: {reason_of(error)}. Choose another folder, or free some disk space, and try again."
     )

@@ -14,7 +14,7 @@ the earlier ones from 4 on: `tests/compatibility` opens a recording of each rele
 """
 
 import sqlite3
-from contextlib import closing, suppress
+from contextlib import closing
 from functools import cache
 from typing import Final
 
@@ -188,19 +188,6 @@ def check(connection: sqlite3.Connection) -> None:
         missing.discard(entry)
     if missing:
         raise DamagedError("a table is missing")
-
-
-def unaltered_tables(connection: sqlite3.Connection) -> set[str]:
-    """Return the names of the tables that are exactly as this program creates them.
-
-    Reading any other can take endlessly: a view can have the name of a table.
-    """
-    found: set[str] = set()
-    altered: set[str] = set()
-    with suppress(sqlite3.DatabaseError):  # the rest of the schema is damaged
-        for entry in connection.execute(_SCHEMA):
-            (found if entry in _entries() else altered).add(entry[1])
-    return found - altered
 
 
 @cache

@@ -1,4 +1,4 @@
-"""Opens a recording for replay, and repairs a copy of it if that is necessary."""
+"""Opens a recording for replay, or a copy with new events if its own cannot be used."""
 
 import sqlite3
 from contextlib import suppress
@@ -38,7 +38,7 @@ _LATER: Final = f"Recorded by a later version: update Helios Desktop to see all 
 
 @dataclass(frozen=True)
 class _Readable:
-    """A file that can be replayed: the recording, or a repaired copy of it.
+    """A file that can be replayed: the recording, or a rebuilt copy of it.
 
     at_ns:    where the replay begins
     sentence: what is missing, "" if nothing is
@@ -53,7 +53,11 @@ class _Readable:
 
 
 class Opener:
-    """Opens recordings. If one is damaged or from another version, a repaired copy is created in `folder`."""
+    """Opens recordings, and never changes them.
+
+    A copy in `folder` is rebuilt from the observations if another version derived the events, or if something other
+    than the observations is damaged.
+    """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -83,31 +87,21 @@ class Opener:
                         manifest = read_manifest(reader)
                         return _Readable(path, manifest, _start_ns(reader, manifest))
                     other_fold = max(run.fold for run in reader.runs())
-        except RecordingError as error:
-            if not error.is_damaged:
-                raise
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
-        return self._repair(path, now_ns, other_fold)
+        return self._rebuild(path, now_ns, other_fold)
 
-    def _repair(self, path: Path, now_ns: int, other_fold: int | None) -> _Readable:
+    def _rebuild(self, path: Path, now_ns: int, other_fold: int | None) -> _Readable:
         """`other_fold` is the latest version of the fold in an intact recording; None for a damaged one."""
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
-        rebuilt = rebuild(path, target, Creator(program_version(), now_ns))
+        manifest = rebuild(path, target, Creator(program_version(), now_ns))
         with open_reader(target) as reader:
-            found = _Readable(target, rebuilt.manifest, _start_ns(reader, rebuilt.manifest))
-        if other_fold is not None and not rebuilt.lost:
+            found = _Readable(target, manifest, _start_ns(reader, manifest))
+        if other_fold is not None:
             return replace(found, sentence=_LATER) if other_fold > FOLD_VERSION else replace(found, remark=_EARLIER)
-        reason = f"{path} is damaged."
-        if rebuilt.lost:
-            reason = (
-                f"{path} is damaged: at least {rebuilt.lost} message could not be read, and is shown as a gap."
-                if rebuilt.lost == 1
-                else f"{path} is damaged: at least {rebuilt.lost} messages could not be read, and are shown as gaps."
-            )
         copy = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
-        return replace(found, sentence=f"{reason} {copy}")
+        return replace(found, sentence=f"{path} is damaged. {copy}")
 
 
 def _start_ns(reader: JournalReader, manifest: Manifest) -> int | None:

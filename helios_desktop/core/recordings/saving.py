@@ -2,7 +2,7 @@
 
 A new recording gets its name only when it is complete. After an error, nothing is left of it.
 
-`rebuild` derives the events again, of a recording that is damaged or that an older version made.
+`rebuild` derives the events again, for example of a recording that another version made.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -10,7 +10,6 @@ from contextlib import ExitStack, closing, contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Final
 
 from msgspec.structs import replace as replace_fields
 
@@ -30,28 +29,21 @@ from helios_desktop.core.journal.copying import (
     time_slices,
 )
 from helios_desktop.core.journal.database import open_journal
-from helios_desktop.core.journal.errors import FAILURES, AlteredSchemaError, is_damage
 from helios_desktop.core.journal.files import (
     NewFile,
     NothingRecordedError,
     Progress,
     RecordingError,
     new_recording,
-    nothing_readable,
     open_reader,
     opened,
     reading,
-    unwritable,
 )
 from helios_desktop.core.journal.manifest import Manifest, cluster_meta
 from helios_desktop.core.journal.notes import put
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader
-from helios_desktop.core.journal.recovery import copy_readable
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.recordings.reprocess import Step, refold_slices, start_checkpoints
-from helios_desktop.core.system.files import beside, remove
-
-_COPY_STEPS: Final = 1_000
 
 
 @dataclass(frozen=True)
@@ -267,14 +259,6 @@ def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known
     return (first, *states[1:])
 
 
-@dataclass(frozen=True)
-class Rebuilt:
-    """The manifest of the new recording, and how many observations are missing, at least."""
-
-    manifest: Manifest
-    lost: int
-
-
 def needs_rebuild(reader: JournalReader) -> bool:
     """Return whether another version of the fold derived some of the events. Raises as `JournalReader` does."""
     return any(run.fold != FOLD_VERSION for run in reader.runs())
@@ -287,26 +271,13 @@ def rebuild(
     *,
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
-) -> Rebuilt:
+) -> Manifest:
     """Make a new recording from the observations of `source`. Nothing may write to `source` meanwhile.
 
-    What cannot be read of a damaged recording becomes a gap.
-
-    Raises `RecordingError`, also if no observation can be read, and `CancelledError`.
+    Raises `RecordingError`, also if an observation cannot be read, and `CancelledError`.
     """
     if target.exists() and target.samefile(source):
         raise RecordingError(f"{target} is the source recording. Choose another file name.")
-    try:
-        return Rebuilt(_rebuild_whole(source, target, creator, progress, is_cancelled), 0)
-    except RecordingError as error:
-        if not (error.is_damaged or isinstance(error.__cause__, AlteredSchemaError)):
-            raise
-    return _recover(source, target, creator, progress, is_cancelled)
-
-
-def _rebuild_whole(
-    source: Path, target: Path, creator: Creator, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
-) -> Manifest:
     with open_reader(source) as reader, new_recording(target) as new:
         with reading(source):
             slices = time_slices(reader, Within())
@@ -316,22 +287,6 @@ def _rebuild_whole(
             writer.describe(cluster_meta(reader.meta()))
         _detach_notes(new)
         return _finished(new, creator, work)
-
-
-def _recover(
-    source: Path, target: Path, creator: Creator, progress: Callable[[float], None], is_cancelled: Callable[[], bool]
-) -> Rebuilt:
-    """Copy what can be read into a file beside the target, which is then rebuilt like any other."""
-    work = Progress(_COPY_STEPS, lambda done: progress(done / 2), is_cancelled)
-    copy = beside(target, ".part")
-    try:
-        lost = copy_readable(source, copy, lambda done: work.advance(int(done * _COPY_STEPS) - work.done))
-        manifest = _rebuild_whole(copy, target, creator, lambda done: progress(0.5 + done / 2), is_cancelled)
-    except FAILURES as error:
-        raise (nothing_readable(source) if is_damage(error) else unwritable(target, error)) from error
-    finally:
-        remove(copy)
-    return Rebuilt(manifest, lost)
 
 
 def _detach_notes(new: NewFile) -> None:

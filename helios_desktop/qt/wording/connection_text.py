@@ -268,7 +268,7 @@ def set_aside_text(aside: Path, *, had_earlier_format: bool) -> str:
         )
     return (
         f"The recording of this cluster was damaged. It was moved to {aside}, and a new recording was started. "
-        "To see what is still readable, choose “Open a recording…”."
+        f"{recovery_advice(aside)}"
     )
 
 

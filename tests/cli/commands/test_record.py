@@ -165,7 +165,7 @@ async def test_file_damaged_during_recording_is_reported(
         await run(cluster_of(phase(Phase.LIVE), STATUS), path, err)
     assert caught.value.code == ExitCode.FAILURE
     (aside,) = (name for name in names_in(tmp_path) if "damaged" in name and name.endswith(".helios"))
-    assert f"The damaged file is now {tmp_path / aside};" in str(caught.value)
+    assert f"The damaged file is now {tmp_path / aside}. To save" in str(caught.value)
     assert f"events in {path}" in err.getvalue()
 
 

@@ -118,13 +118,15 @@ def test_long_message_is_not_copied_whole_into_inferred_events(stream: Observati
 def test_line_that_is_longer_than_any_message_is_refused_before_it_is_decoded(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(chunks, "_MAX_LINE_BYTES", 200)
 
-    def read(text: str) -> list[Observation | None]:
+    def read(text: str) -> list[chunks.ChunkLine]:
         builder = chunks.ChunkBuilder(1, 1)
         builder.add(chunks.line_of(Observation("gw", 1, 1, Kind.FRAME, text)))
-        return list(chunks.readable_observations(cast("bytes", builder.row()[-1])))
+        return chunks.decode_lines(builder.row()[-1], chunks.ChunkHeader(1, 1, 1, 1, 1, 1))
 
-    assert read("\0" * 100) != [None]
-    assert read("x" * 300) == read("\\u00" * 100) == [None]
+    assert read("\0" * 100)
+    for text in ("x" * 300, "\\u00" * 100):
+        with pytest.raises(DamagedError, match="invalid text"):
+            read(text)
 
 
 def test_text_that_takes_four_bytes_per_character_in_memory_needs_more_padding() -> None:

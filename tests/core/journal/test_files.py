@@ -81,39 +81,36 @@ def nothing(path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("make", "sentence", "is_damaged"),
+    ("make", "sentence"),
     [
-        (nothing, "{path} not found. Check whether it was moved or renamed.", False),
-        (Path.mkdir, "{path} is a folder. Choose a recording, a file named *.helios.", False),
-        (Path.touch, "{path} is empty. Choose a recording, a file named *.helios.", False),
-        (foreign_text, "{path} is not a Helios Desktop recording. Choose a recording", False),
-        (foreign_database, "Cannot open {path}: it is a database of another program. Open it", False),
-        (later_version, "Cannot open {path}: a later version of this program wrote it (format", False),
+        (nothing, "{path} not found. Check whether it was moved or renamed."),
+        (Path.mkdir, "{path} is a folder. Choose a recording, a file named *.helios."),
+        (Path.touch, "{path} is empty. Choose a recording, a file named *.helios."),
+        (foreign_text, "{path} is not a Helios Desktop recording. Choose a recording"),
+        (foreign_database, "Cannot open {path}: it is a database of another program. Open it"),
+        (later_version, "Cannot open {path}: a later version of this program wrote it (format"),
         (
             without_its_end,
-            "{path} is damaged (its end is missing). Save what can still be read: helios-desktop trim",
-            True,
+            "{path} is damaged (its end is missing). To save what can still be read: sqlite3 {path} .recover",
         ),
         (
             without_tables,
-            "{path} is damaged (a table is missing). Save what can still be read: helios-desktop trim",
-            True,
+            "{path} is damaged (a table is missing). To save what can still be read: sqlite3 {path} .recover",
         ),
-        (with_broken_tables, "{path} is damaged (", True),
-        (with_a_broken_statement, "{path} is damaged (it has invalid text)", True),
-        (with_a_broken_name, "{path} is damaged (it has invalid text). Save what", True),
+        (with_broken_tables, "{path} is damaged ("),
+        (with_a_broken_statement, "{path} is damaged (it has invalid text)"),
+        (with_a_broken_name, "{path} is damaged (it has invalid text). To save what"),
     ],
     ids=lambda case: getattr(case, "__name__", ""),
 )
 def test_error_explains_why_a_file_cannot_be_opened(
-    tmp_path: Path, make: Callable[[Path], None], sentence: str, is_damaged: bool
+    tmp_path: Path, make: Callable[[Path], None], sentence: str
 ) -> None:
     path = tmp_path / "some.helios"
     make(path)
     with pytest.raises(RecordingError) as raised:
         check_recording(path)
     assert str(raised.value).startswith(sentence.format(path=path))
-    assert raised.value.is_damaged is is_damaged
 
 
 def test_journal_with_an_invalid_schema_is_damaged(tmp_path: Path) -> None:
@@ -137,8 +134,7 @@ def test_invalid_row_is_reported_as_damage_without_its_sql(tmp_path: Path, line:
         connection.execute("UPDATE chunk SET observations = ?", (packed,))
     with open_reader(path) as reader, pytest.raises(RecordingError) as raised, reading(path):
         list(reader.observations())
-    assert raised.value.is_damaged
-    assert str(raised.value).startswith(f"{path} is damaged (it has invalid text). Save what can still be read")
+    assert str(raised.value).startswith(f"{path} is damaged (it has invalid text). To save what can still be read")
     with open_reader(path) as reader, pytest.raises(RecordingError, match="is damaged"), reading(path):
         list(Search(reader, EventFilter()).events())
 

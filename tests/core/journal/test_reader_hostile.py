@@ -66,7 +66,7 @@ def test_recording_with_an_altered_schema_is_refused_before_a_row_is_read(record
     hostile.SCHEMAS[name](recording)
     with pytest.raises(AlteredSchemaError):
         JournalReader(recording)
-    with pytest.raises(RecordingError, match=r"another program changed its tables\. Save what can still be read"):
+    with pytest.raises(RecordingError, match=r"another program changed its tables\. Undo that change"):
         opened(recording).__enter__()
 
 
@@ -136,7 +136,7 @@ def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> N
 
 
 @pytest.mark.parametrize("name", [*hostile.SCHEMAS, *(name for name in hostile.CONTENTS if "inflate" not in name)])
-def test_recovery_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, name: str) -> None:
+def test_rebuild_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, name: str) -> None:
     {**hostile.SCHEMAS, **hostile.CONTENTS}[name](recording)
     with suppress(RecordingError):
         rebuild(recording, tmp_path / "new.helios", Creator("test", 1))

@@ -87,7 +87,7 @@ def test_slow_disk_and_full_database_are_told(tmp_path: Path) -> None:
 def test_part_can_be_saved_and_rebuilt_with_its_remarks(stops: Path, tmp_path: Path) -> None:
     part, rebuilt = tmp_path / "part.helios", tmp_path / "rebuilt.helios"
     save(stops, part, Creator("1", 1), since_ns=at("18:33:45", stops))
-    manifest = rebuild(part, rebuilt, Creator("1", 1)).manifest
+    manifest = rebuild(part, rebuilt, Creator("1", 1))
     assert incidents(rebuilt) == incidents(stops)[3:]
     assert (manifest.remarks[0], manifest.gaps) == ("Read 944 log lines from 3 files.", ())
 

@@ -1,4 +1,4 @@
-"""Opening recordings in the window: directly, or as a repaired copy if one is damaged or from another version."""
+"""Opening recordings in the window: directly, or as a copy that is rebuilt from the observations."""
 
 import shutil
 import sqlite3
@@ -88,19 +88,11 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
     assert content_of(recording) == before
 
 
-async def test_a_damaged_recording_is_recovered_into_a_copy(recording: Path, opener: Opener) -> None:
+async def test_damaged_observations_are_an_error_and_the_file_is_unchanged(recording: Path, opener: Opener) -> None:
     damage_page_of(recording, "chunk", is_root=False)
     content = content_of(recording)
-    replay, sentence = await opener.open(recording, BEGIN_NS)
-    assert sentence.startswith(f"{recording} is damaged: ")
-    assert replay.history != recording
-    with JournalReader(replay.history) as reader:
-        found = reader.extent().observations
-        assert reader.gaps()
-    assert 0 < found < 2 * SECONDS + 1
-    await replay.seek(replay.last_ns)
-    assert replay.state.observers["node1"].messages > 0
-    await replay.close()
+    with pytest.raises(RecordingError, match=r"a\.helios is damaged .* sqlite3 \S+/a\.helios \.recover$"):
+        await opener.open(recording, BEGIN_NS)
     assert content_of(recording) == content
 
 

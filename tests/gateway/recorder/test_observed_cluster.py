@@ -365,6 +365,7 @@ async def test_history_is_fetched_by_those_who_can_watch(observed: Observed, tmp
         config = ClusterConfig("Test", (parse_address(observed.url),), ADMIN)
         out = tmp_path / "night.helios"
         assert await fetch(config, FetchOptions(out), now_ns=time.time_ns, err=StringIO()) == 0
+        assert not list(out.parent.glob(".*.parts"))
         viewer = GatewayClient(Endpoint(config.address, Credentials("viewer", "viewer123")))
         try:
             token = (await viewer.log_in(LOGIN_PATHS[0])).token
