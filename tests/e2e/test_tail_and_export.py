@@ -82,18 +82,11 @@ def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Pat
     path = tmp_path / "events.csv"
     done = shell.run_for(2, "export", "--demo", "--periodic", "--format", "csv", "--out", str(path))
     assert done.returncode == 0, done.stderr
-    assert f"events in {path}" in done.stderr
-    head = json.loads((tmp_path / "events.csv.meta.json").read_text())
     with path.open(newline="") as file:
         rows = list(csv.DictReader(file))
     assert any(row["type"] == "status" for row in rows)
     assert all(row["received_at"].endswith(("+01:00", "+02:00")) for row in rows)
-    assert (head["type"], head["events"], head["cluster"], head["complete"]) == (
-        "meta",
-        len(rows),
-        "Simulated cluster",
-        True,
-    )
+    assert f"{len(rows)} events in {path}" in done.stderr
 
 
 def test_ctrl_c_saves_what_an_export_has_recorded(shell: Shell, tmp_path: Path, own_gateway: str) -> None:

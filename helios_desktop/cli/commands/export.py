@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from datetime import tzinfo
 from functools import partial
 from pathlib import Path
-from typing import Any, Final, Protocol, TextIO
+from typing import Any, Final, Protocol, TextIO, TypeVar
 
 import click
 
@@ -23,7 +23,7 @@ from helios_desktop.cli.recordings import check_new_file, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
 from helios_desktop.core.export.event_source import EventSource
-from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
+from helios_desktop.core.export.events_file import Exported, ExportRequest, Format, write_export
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, without_periodic
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT
@@ -34,17 +34,18 @@ from helios_desktop.core.system.atomic_file import ExportError
 from helios_desktop.core.system.threads import IsCancelled, Progress
 
 _WRITE_ERRORS: Final = (ExportError, RecordingError, PatternError)
+Result_co = TypeVar("Result_co", covariant=True)
 
 
-class WriteFile(Protocol):
-    """Writes the matching events of a recording, and returns their number.
+class WriteFile(Protocol[Result_co]):
+    """Writes the matching events of a recording to a file.
 
     is_complete: False if recording was stopped before the requested time was over
     """
 
     def __call__(  # noqa: D102 - see above
         self, recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
-    ) -> int: ...
+    ) -> Result_co: ...
 
 
 @dataclass(frozen=True)
@@ -116,21 +117,24 @@ async def export(
 
     def write(
         recording: Path, events: EventFilter, progress: Progress, is_cancelled: IsCancelled, *, is_complete: bool
-    ) -> int:
+    ) -> Exported:
         events = without_periodic(events) if hides_periodic else events
         request = ExportRequest(file_format, now_ns(), events, options.zone, is_complete=is_complete)
         return write_export(options.path, EventSource(recording), request, progress=progress, is_cancelled=is_cancelled)
 
-    count, code = await write_file(source, options, write, err)
+    exported, code = await write_file(source, options, write, err)
+    if exported.warning:
+        print_message(err, exported.warning)
     if hides_periodic:
         print_message(err, f"{PERIODIC_LEFT_OUT} To include them, add --periodic.")
-    print_message(err, f"{plural(count, 'record' if file_format is Format.FRAMES else 'event')} in {options.path}")
+    noun = "event" if file_format.has_events else "record"
+    print_message(err, f"{plural(exported.count, noun)} in {options.path}")
     return code
 
 
 async def write_file(
-    source: Path | LiveCluster, options: ExportOptions, write: WriteFile, err: TextIO
-) -> tuple[int, ExitCode]:
+    source: Path | LiveCluster, options: ExportOptions, write: WriteFile[Result_co], err: TextIO
+) -> tuple[Result_co, ExitCode]:
     """Call `write` with a recording, and return its result and the exit code. A live cluster is recorded first.
 
     While it records, Ctrl-C stops that early, and what was recorded is saved; a second Ctrl-C cancels the command.
@@ -143,8 +147,10 @@ async def write_file(
     return await _export_live(source, options, write, err)
 
 
-async def _export_recording(source: Path, options: ExportOptions, write: WriteFile, err: TextIO) -> int:
-    def work(progress: Progress, is_cancelled: IsCancelled) -> int:
+async def _export_recording(
+    source: Path, options: ExportOptions, write: WriteFile[Result_co], err: TextIO
+) -> Result_co:
+    def work(progress: Progress, is_cancelled: IsCancelled) -> Result_co:
         times = resolve_range(source, options.bounds, options.zone)
         events = EventFilter(types=options.types, since_ns=times.since_ns, until_ns=times.until_ns)
         return write(source, events, progress, is_cancelled, is_complete=True)
@@ -153,8 +159,8 @@ async def _export_recording(source: Path, options: ExportOptions, write: WriteFi
 
 
 async def _export_live(
-    source: LiveCluster, options: ExportOptions, write: WriteFile, err: TextIO
-) -> tuple[int, ExitCode]:
+    source: LiveCluster, options: ExportOptions, write: WriteFile[Result_co], err: TextIO
+) -> tuple[Result_co, ExitCode]:
     with tempfile.TemporaryDirectory(prefix="helios-") as folder:
         journal = Path(folder) / "recorded.journal"
         recorded = await record_live(
@@ -168,8 +174,8 @@ async def _export_live(
             raise recorded.result.error
         is_complete = recorded.result.reason is StopReason.FINISHED and recorded.is_complete
         work = partial(write, journal, EventFilter(types=options.types), is_complete=is_complete)
-        count = await run_job(work, "writing", failures=_WRITE_ERRORS, err=err)
+        written = await run_job(work, "writing", failures=_WRITE_ERRORS, err=err)
         err.write(recorded.summary + "\n")
         if not recorded.is_complete:
             print_message(err, recorded.missing_data)
-    return count, recorded.result.code
+    return written, recorded.result.code

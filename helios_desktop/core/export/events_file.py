@@ -6,7 +6,7 @@ written at all.
 
 import re
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime, tzinfo
 from enum import StrEnum
@@ -18,10 +18,9 @@ import msgspec
 from helios_desktop.core.export.csv_columns import BYTE_ORDER_MARK, csv_header, csv_line
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, SourceReader
-from helios_desktop.core.export.meta import meta_record, read_meta
+from helios_desktop.core.export.meta import gap_warning, meta_record, read_meta
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.journal.files import RecordingError
-from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
@@ -75,7 +74,7 @@ class Format(StrEnum):
 
     @property
     def has_meta_line(self) -> bool:
-        """Whether the metadata are the first line. For the other formats they are in a `.meta.json` file."""
+        """Whether the first line has the metadata, with the gaps. The other formats have no place for it."""
         return self in (Format.EVENTS, Format.FRAMES)
 
     @property
@@ -99,6 +98,18 @@ class ExportRequest:
     event_filter: EventFilter = EVERYTHING
     zone: tzinfo | None = UTC
     is_complete: bool = True
+
+
+@dataclass(frozen=True)
+class Exported:
+    """The result of an export.
+
+    count:   number of events or observations in the file
+    warning: sentences about what the file lacks, which the user must be shown; "" if it has no gaps
+    """
+
+    count: int
+    warning: str
 
 
 def json_line(value: object) -> str:
@@ -201,11 +212,6 @@ def count_events(source: EventSource, event_filter: EventFilter, progress: Progr
         return Job(progress, is_cancelled).last_count(reader.count_events()).total
 
 
-def meta_path(path: Path) -> Path:
-    """Return the path of the metadata file for a format without a metadata line."""
-    return path.with_name(path.name + ".meta.json")
-
-
 def write_export(
     path: Path,
     source: EventSource,
@@ -213,63 +219,30 @@ def write_export(
     *,
     progress: Progress,
     is_cancelled: IsCancelled,
-) -> int:
-    """Write the selected events or observations to `path`, and return their number. Call it in a thread.
+) -> Exported:
+    """Write the selected events or observations to `path`. Call it in a thread.
 
     `progress` is called many times per second with a value from 0 to 1, and so is `is_cancelled`. An existing file is
     replaced, unless it is the source. Raises `ExportError`, or `ExportCancelled`; then nothing was written.
     """
     if source.path is not None:
         check_not_source(path, source.path)
-        if not request.format.has_meta_line:
-            check_not_source(meta_path(path), source.path)
     with _open_source(source, request.event_filter) as reader:
         job = Job(progress, is_cancelled)
         counts = job.last_count(reader.count_events() if request.format.has_events else reader.count_observations())
-        meta = json_line(_meta(reader, request, counts))
+        meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
         try:
-            return _write_files(path, reader, request, meta, counts.total, job)
+            with AtomicFile(path) as target:
+                if request.format.has_meta_line:
+                    record = meta_record(meta, counts, file_format=request.format, has_events=request.format.has_events)
+                    target.write(json_line(record))
+                written = _write_rows(target, reader, request, counts.total, job)
+                target.sync()
+                job.update(1.0)
+                target.commit()
         except OSError as error:
             raise write_error(path, error) from None
-
-
-def _meta(reader: SourceReader, request: ExportRequest, counts: RecordingCounts) -> dict[str, object]:
-    meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
-    return meta_record(
-        meta,
-        counts,
-        file_format=request.format.value,
-        time_zone=zone_name(request.zone if request.format.has_zone else UTC, counts.first_ns),
-        has_events=request.format.has_events,
-    )
-
-
-def zone_name(zone: tzinfo | None, first_ns: int | None) -> str:
-    """Return `Europe/Berlin` or `UTC`. Local time may have no such name; then return its offset at the first event."""
-    name = "" if zone is None else str(zone)
-    if "/" in name or name == "UTC":
-        return name
-    at = datetime.fromtimestamp((first_ns or 0) // NS, UTC).astimezone(zone)
-    return f"{at.tzname()} ({at:%z})"
-
-
-def _write_files(path: Path, reader: SourceReader, request: ExportRequest, meta: str, total: int, job: Job) -> int:
-    with ExitStack() as stack:
-        target = stack.enter_context(AtomicFile(path))
-        files = [target]
-        if request.format.has_meta_line:
-            target.write(meta)
-        else:
-            meta_file = stack.enter_context(AtomicFile(meta_path(path)))
-            meta_file.write(meta)
-            files.insert(0, meta_file)
-        written = _write_rows(target, reader, request, total, job)
-        for file in files:
-            file.sync()
-        job.update(1.0)
-        for file in files:
-            file.commit()
-    return written
+    return Exported(written, gap_warning(meta))
 
 
 def _write_rows(target: AtomicFile, reader: SourceReader, request: ExportRequest, total: int, job: Job) -> int:

@@ -129,7 +129,7 @@ def _overlaps(event_filter: EventFilter, since_ns: int, until_ns: int) -> bool:
 
 
 def meta_record(
-    meta: ExportMeta, counted: RecordingCounts, *, file_format: str, time_zone: str, has_events: bool = True
+    meta: ExportMeta, counted: RecordingCounts, *, file_format: str, has_events: bool = True
 ) -> dict[str, object]:
     """Return the metadata as a JSON object. Times are RFC 3339 in UTC.
 
@@ -142,7 +142,7 @@ def meta_record(
         "program": DISTRIBUTION,
         "version": program_version(),
         "exported_at": format_timestamp(meta.exported_at_ns),
-        "time_zone": time_zone,
+        "time_zone": "UTC",
         "cluster": meta.cluster,
         "source": meta.sources[0] if meta.sources else None,
         "sources": list(meta.sources),
@@ -157,6 +157,17 @@ def meta_record(
         "notes": notes_record(meta.notes),
         "quality": dict(meta.quality),
     }
+
+
+def gap_warning(meta: ExportMeta) -> str:
+    """Return sentences about the data that an export lacks; "" if it has no gaps."""
+    sentences = []
+    # After a reconnect, the gateway may have sent all that was missed.
+    if gaps := sum(gap.lost != 0 for gap in meta.gaps) + len(meta.unrecorded):
+        sentences.append(f"The export has {plural(gaps, 'gap')}; the first line of a JSON export says when and why.")
+    if meta.dropped_events:
+        sentences.append(f"Retention had deleted {plural(meta.dropped_events, 'older event')}.")
+    return " ".join(sentences)
 
 
 def _filter_record(event_filter: EventFilter) -> dict[str, object]:

@@ -23,6 +23,7 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header
 from helios_desktop.core.export.event_source import EventSource, source_of
 from helios_desktop.core.export.events_file import (
+    Exported,
     ExportRequest,
     Format,
     count_events,
@@ -206,8 +207,7 @@ class ExportDialog(WritingDialog):
         note = f"first {shown} of {count_text(count)} rows"
         if self.format is Format.CSV:
             note = f"{note}, {len(_COLUMNS)} of {len(CSV_COLUMNS)} columns"
-        notes = [note] * self.format.has_events + ["with a .meta.json beside it"] * (not self.format.has_meta_line)
-        self.preview_note.setText("; ".join(notes))
+        self.preview_note.setText(note if self.format.has_events else "")
         self.size_note.setText(f"{count_text(count, 'event')}, about {size_text(round(count * self._row_size))}")
 
     def _copy(self) -> None:
@@ -252,10 +252,7 @@ class ExportDialog(WritingDialog):
         parts: list[QWidget | QLayout] = [row_of(make_label("Preview", kind="dim"), self.preview_note), self.preview]
         dropped = source_of(self._source).dropped
         if dropped:
-            sentence = (
-                f"{count_text(dropped)} older events were deleted by retention and cannot be exported. "
-                "The file notes this."
-            )
+            sentence = f"{count_text(dropped)} older events were deleted by retention and cannot be exported."
             parts.append(make_label(sentence, kind="dim"))
         self.lay_out(
             form,
@@ -284,11 +281,13 @@ def _as_table(lines: Sequence[str]) -> str:
 async def _export(
     source: EventSource, request: ExportRequest, path: Path, progress: Progress, is_cancelled: IsCancelled
 ) -> str:
-    def work(report: Progress, should_stop: IsCancelled) -> int:
+    def work(report: Progress, should_stop: IsCancelled) -> Exported:
         return write_export(path, source, request, progress=report, is_cancelled=should_stop)
 
     try:
-        count = await run_with_progress(work, progress=progress, should_stop=is_cancelled)
+        exported = await run_with_progress(work, progress=progress, should_stop=is_cancelled)
     except ExportError as error:
         raise WritingError(str(error), is_cancelled=isinstance(error, ExportCancelled)) from None
-    return f"Exported {count_text(count, 'event' if request.format.has_events else 'raw message')} to {path}"
+    rows = count_text(exported.count, "event" if request.format.has_events else "raw message")
+    done = f"Exported {rows} to {path}"
+    return f"{done}. {exported.warning}" if exported.warning else done

@@ -4,6 +4,8 @@ import asyncio
 import io
 import json
 import signal
+import sqlite3
+from contextlib import closing
 from datetime import UTC
 from pathlib import Path
 
@@ -14,7 +16,9 @@ from helios_desktop.cli.commands.report import report
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
 from helios_desktop.cli.live_cluster import LiveCluster
 from helios_desktop.cli.time_options import TimeRange
-from helios_desktop.core.export.events_file import Format, meta_path
+from helios_desktop.core.export.events_file import Format
+from helios_desktop.core.journal.copying import copy_gaps
+from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from tests.cli.scripted import STATUS, cluster_of, phase
@@ -59,7 +63,12 @@ async def test_live_export_contains_the_received_messages(
     text = path.read_text()
     assert "connection" in text
     assert "node1" in text
-    meta = json.loads(text.splitlines()[0] if file_format.has_meta_line else meta_path(path).read_text())
+    assert "hunter2" not in text
+    assert "The export has" not in err.getvalue()
+    assert names_in(tmp_path) == ["out"]
+    if not file_format.has_meta_line:
+        return
+    meta = json.loads(text.splitlines()[0])
     assert (meta["cluster"], meta["complete"]) == ("Test", True)
     if file_format.has_events:
         assert meta["by_type"]["status"] == 1
@@ -67,7 +76,16 @@ async def test_live_export_contains_the_received_messages(
     else:
         assert meta["by_kind"] == {"connection": 1, "frame": 1}
         assert f"2 records in {path}" in err.getvalue()
-    assert "hunter2" not in text
+
+
+@pytest.mark.parametrize("file_format", Format)
+async def test_export_warns_of_gaps_that_its_filter_hides(
+    recording: Path, tmp_path: Path, err: io.StringIO, file_format: Format
+) -> None:
+    with closing(sqlite3.connect(recording)) as connection, connection:
+        copy_gaps(connection, [RecordingGap(START_NS + NS, START_NS + 2 * NS, "disk full", 5)])
+    await run(recording, tmp_path / "out", err, file_format=file_format, for_s=None, types=frozenset({"status"}))
+    assert "The export has 1 gap;" in err.getvalue()
 
 
 @pytest.mark.parametrize(("types", "has_status"), [(None, False), (frozenset({"status"}), True)])
@@ -142,7 +160,7 @@ async def test_export_filters_by_time(recording: Path, tmp_path: Path, err: io.S
 
 
 async def test_time_range_without_data_is_an_error(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
-    with pytest.raises(CommandError, match="has no data in this time range"):
+    with pytest.raises(CommandError, match="no data in this time range"):
         await run(recording, tmp_path / "out", err, for_s=None, bounds=TimeRange(since=TimeOfDay(12, 0)))
     assert names_in(tmp_path) == ["in"]
 

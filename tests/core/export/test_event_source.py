@@ -193,7 +193,7 @@ def test_dropped_events_are_counted(events_of: Callable[..., list[Event]]) -> No
 def test_metadata_contain_no_secrets() -> None:
     with source_of(make_monitor()).open(EVERYTHING) as read:
         meta = read_meta(read, exported_at_ns=5, is_complete=False)
-    record = meta_record(meta, RecordingCounts({}, None, None), file_format="csv", time_zone="UTC")
+    record = meta_record(meta, RecordingCounts({}, None, None), file_format="events")
     assert (record["source"], record["sources"]) == ("http://127.0.0.1:8080", ["http://127.0.0.1:8080"])
     assert (record["cluster"], record["complete"]) == ("Prod", False)
     assert "hunter" not in repr(meta) + repr(record)

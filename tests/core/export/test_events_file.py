@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource
-from helios_desktop.core.export.events_file import ExportRequest, Format, meta_path, write_export, zone_name
+from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
 from helios_desktop.core.journal.search import BATCH
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
@@ -38,7 +38,7 @@ def write(
 ) -> int:
     source = events if isinstance(events, EventSource) else EventSource(None, events, cluster="Demo", dropped=3)
     wanted = ExportRequest(file_format, EXPORTED_NS, event_filter, zone)
-    return write_export(path, source, wanted, progress=progress, is_cancelled=is_cancelled)
+    return write_export(path, source, wanted, progress=progress, is_cancelled=is_cancelled).count
 
 
 def names_in(folder: Path) -> list[str]:
@@ -96,12 +96,10 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -
 
 
 @pytest.mark.parametrize("file_format", [Format.CSV, Format.LOG])
-def test_csv_and_log_have_a_metadata_file(tmp_path: Path, many: list[Event], file_format: Format) -> None:
+def test_csv_and_log_have_only_the_events(tmp_path: Path, many: list[Event], file_format: Format) -> None:
     path = tmp_path / f"out{file_format.suffix}"
     write(path, many, file_format)
-    assert names_in(tmp_path) == [path.name, f"{path.name}.meta.json"]
-    meta = json.loads(meta_path(path).read_text())
-    assert (meta["type"], meta["format"], meta["events"]) == ("meta", file_format.value, len(many))
+    assert names_in(tmp_path) == [path.name]
     with path.open(newline="") as file:
         rows = list(csv.reader(file)) if file_format is Format.CSV else [[line] for line in file]
     assert len(rows) == len(many) + (file_format is Format.CSV)
@@ -131,11 +129,6 @@ def test_frames_have_the_original_text(tmp_path: Path) -> None:
         "source": None,
         "status": None,
     }
-
-
-def test_time_zone_name() -> None:
-    assert zone_name(UTC, None) == "UTC"
-    assert "(+" in zone_name(None, START_NS) or "(-" in zone_name(None, START_NS)
 
 
 @pytest.mark.parametrize("file_format", Format)
@@ -316,13 +309,3 @@ def test_export_does_not_overwrite_its_source_through_a_link(
     with pytest.raises(ExportError, match="is the source recording"):
         write(tmp_path / "link", EventSource(recording), Format.LOG)
     assert contents_of(tmp_path) == before
-
-
-def test_metadata_file_does_not_overwrite_the_source(recording: Path, tmp_path: Path) -> None:
-    source = recording.rename(tmp_path / "out.meta.json")
-    before = contents_of(tmp_path)
-    with pytest.raises(ExportError, match=r"out\.meta\.json is the source recording"):
-        write(tmp_path / "out", EventSource(source), Format.LOG)
-    assert contents_of(tmp_path) == before
-    assert write(tmp_path / "out", EventSource(source), Format.EVENTS) == 1  # its metadata are in the file
-    assert source.read_bytes() == before[source.name]

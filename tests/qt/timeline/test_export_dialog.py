@@ -106,7 +106,7 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, unti
     assert head.split() == ["received_at", "severity", "node", "type", "summary"]
     assert first.split()[1:] == ["notice", "peer_change", "p0", "added"]
     await settled()
-    assert dialog.preview_note.text() == "first 2 of 2 rows, 5 of 11 columns; with a .meta.json beside it"
+    assert dialog.preview_note.text() == "first 2 of 2 rows, 5 of 11 columns"
     assert dialog.size_note.text().startswith("2 events, about ")
     dialog.scopes[1].click()
     await until(lambda: len(preview_of(dialog).splitlines()) == 5)
@@ -164,7 +164,6 @@ async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Mon
     dialog.start()
     await settled()
     assert len((tmp_path / "out.csv").read_text().splitlines()) == 5
-    assert json.loads((tmp_path / "out.csv.meta.json").read_text())["filter"] is None
 
 
 async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until) -> None:
