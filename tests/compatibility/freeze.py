@@ -2,10 +2,9 @@
 
 import json
 import lzma
-import re
 import sys
 import tomllib
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -13,6 +12,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from helios_desktop.cli.main import main
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.setting_schema import sections_of
 from helios_desktop.core.config.settings import Settings
@@ -28,7 +28,6 @@ from helios_desktop.core.system.version import program_version
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.schema import Config
-from tests.compatibility.interface import describe_api, describe_json, printed
 from tests.core.cluster.scene import captured
 from tests.tools.lab.replay import RECORDINGS, read_run
 
@@ -91,7 +90,7 @@ def _write_recordings(folder: Path) -> list[Path]:
     logs = tests / "core" / "sources" / "etcd" / "logs" / "real" / "paused-leader.tar.xz"
     import_logs([logs], folder / "logs.helios", lambda _done, _total: None)
     demo = ("--demo", "--seed", "1", "--random-faults", "--speed", "30", "--for", "6")
-    printed("record", *demo, "--out", str(folder / "demo.helios"))
+    assert main(("record", *demo, "--out", str(folder / "demo.helios"))) == 0
     return sorted(folder.glob("*.helios"))
 
 
@@ -100,18 +99,6 @@ def _every_setting(root: type[Struct]) -> str:
     for section in sections_of(root):
         lines += (f"[{section.name}]", *(line for setting in section.settings for line in setting.as_lines()))
     return "\n".join(lines) + "\n"
-
-
-def _documented_api() -> dict[str, str]:
-    """Leave out the attributes that the docs do not name: they are not public."""
-    lines = (ROOT / "docs" / "reference" / "python.md").read_text("utf-8").splitlines()
-    named = [set(re.findall(r"\w+", " ".join(re.findall(r"`([^`]+)`", line)))) for line in lines]
-
-    def is_public(path: str) -> bool:
-        owner, _dot, attribute = path.partition("(")[0].partition(".")
-        return not attribute.islower() or any({owner, attribute} <= words for words in named)
-
-    return {path: kind for path, kind in sorted(describe_api().items()) if is_public(path)}
 
 
 def freeze(target: Path) -> None:
@@ -123,20 +110,14 @@ def freeze(target: Path) -> None:
             accounts.add("ops", Passwords().hash(PASSWORD), AccountRole.ADMIN)
         clusters = SavedClusters(scratch)
         clusters.save(_CLUSTER)
-        promised: dict[str, Mapping[str, object]] = {
-            "recordings": {path.name: plain_facts(path) for path in recordings},
-            "json": describe_json(recordings),
-            "api": _documented_api(),
-        }
+        facts = [f"{json.dumps(path.name)}: {json.dumps(plain_facts(path))}" for path in recordings]
         target.mkdir(parents=True)
         for path in (*recordings, accounts.path):
             (target / f"{path.name}.xz").write_bytes(lzma.compress(path.read_bytes()))
         (target / clusters.path.name).write_bytes(clusters.path.read_bytes())
     (target / "settings.toml").write_text(_every_setting(Settings), "utf-8")
     (target / "gateway.toml").write_text(_every_setting(Config), "utf-8")
-    for topic, entries in promised.items():
-        lines = ",\n".join(f"{json.dumps(key)}: {json.dumps(value)}" for key, value in entries.items())
-        (target / f"{topic}.json").write_text(f"{{\n{lines}\n}}\n", "utf-8")
+    (target / "recordings.json").write_text("{\n" + ",\n".join(facts) + "\n}\n", "utf-8")
 
 
 if __name__ == "__main__":

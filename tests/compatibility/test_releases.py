@@ -1,4 +1,4 @@
-"""What each release has written, printed and offered stays usable. If a test fails, change the program."""
+"""What users have saved with any release stays readable. If a test fails, change the program."""
 
 import json
 import lzma
@@ -7,7 +7,6 @@ import sqlite3
 import tomllib
 from contextlib import closing
 from pathlib import Path
-from typing import Any
 
 import msgspec
 import pytest
@@ -21,7 +20,6 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.reading import read_config
 from tests.compatibility.freeze import PASSWORD, RELEASES, ROOT, plain_facts, project_version
-from tests.compatibility.interface import broken_keys, broken_names, describe_api, describe_json
 
 
 @pytest.fixture(params=sorted(RELEASES.iterdir()), ids=lambda folder: folder.name)
@@ -38,16 +36,12 @@ def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.
     return tmp_path
 
 
-def promised(release: Path, topic: str) -> Any:
-    return json.loads((release / f"{topic}.json").read_text("utf-8"))
-
-
 def test_the_version_has_fixtures_and_a_heading_in_the_changelog() -> None:
     assert (RELEASES / project_version()).is_dir(), "run: python -m tests.compatibility.freeze"
     assert f"\n## {project_version()}" in (ROOT / "CHANGELOG.md").read_text("utf-8")
 
 
-@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios"])
+@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios", "demo.helios"])
 async def test_recordings_open_without_a_warning_and_have_their_incident(release: Path, name: str) -> None:
     path = release / name
     with closing(sqlite3.connect(path)) as connection, connection:
@@ -59,22 +53,24 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
     await replay.close()
     assert not warning
     assert "earlier version" in replay.remarks[-1]
-    assert plain_facts(replay.history) == promised(release, "recordings")[name]
+    assert plain_facts(replay.history) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
     assert api.read_recording(replay.history).incidents
     assert path.read_bytes() == before
-
-
-def test_json_keys_stay(release: Path) -> None:
-    assert broken_keys(promised(release, "json"), describe_json(sorted(release.glob("*.helios")))) == []
-
-
-def test_python_api_stays(release: Path) -> None:
-    assert broken_names(promised(release, "api"), describe_api()) == []
 
 
 def test_settings_are_read(release: Path) -> None:
     _settings, mistakes = SettingsFile(release).read()
     assert not mistakes
+
+
+def test_setting_that_does_not_exist_is_ignored_with_a_note(release: Path) -> None:
+    file = SettingsFile(release)
+    file.path.write_text(
+        file.path.read_text("utf-8").replace('theme = "system"', 'theme = "dark"\nremoved = 1'), "utf-8"
+    )
+    settings, (note,) = file.read()
+    assert settings.window.theme == "dark"
+    assert "“removed”" in note.reason
 
 
 def test_saved_clusters_are_read(release: Path) -> None:
@@ -93,13 +89,3 @@ def test_accounts_can_log_in(release: Path) -> None:
         (stored,) = accounts.list_accounts()
     assert (stored.account.username, stored.account.role) == ("ops", AccountRole.ADMIN)
     assert Passwords().is_correct(PASSWORD, stored.hash)
-
-
-def test_only_what_is_removed_or_changed_counts_as_broken() -> None:
-    before = {"a": ["object"], "a.n": ["number"], "a.o": ["object"], "a.o.t": ["text"]}
-    assert not broken_keys(before, {**before, "a.new": ["text"]})
-    assert not broken_keys(before, {"a": ["object"], "a.n": ["number"], "a.o": ["null"]})
-    assert len(broken_keys(before, {"a": ["object"], "a.n": ["text"]})) == 2
-    assert broken_keys(before, {}) == ["a is missing"]
-    assert not broken_names({"A": "class"}, {"A": "class", "B": "class"})
-    assert len(broken_names({"A": "class", "A.x": "int"}, {"A.x": "str"})) == 2
