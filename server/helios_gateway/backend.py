@@ -10,13 +10,13 @@ from helios_desktop.core.model.messages import (
     Metric,
     MetricsTable,
     PeerChange,
-    PeerLatency,
     ServerError,
     Snapshot,
     SnapshotStatistics,
     StateChange,
     Status,
     Uptime,
+    UptimeHistory,
     UptimeStatistics,
 )
 from helios_gateway.readiness import ClusterReadiness
@@ -188,37 +188,22 @@ class ClusterBackend(Protocol):
 
 
 class AdminReads(Protocol):
-    """The response bodies of the Go gateway's REST API (wire.md §3.1, §3.5 and §5)."""
+    """The response bodies of the Go gateway's REST API that our client reads (wire.md §3.1, §3.5 and §5)."""
 
     def status(self, node: str) -> JsonObject:
         """Return the nested status of wire.md §3.1."""
 
-    def peers(self, node: str) -> list[JsonObject]:
-        """Return id, address and state of the other members."""
-
     def latency(self, node: str) -> JsonObject:
         """Return an object with the keys `aggregated`, `health_summary` and `peers`."""
-
-    def peer_latency(self, node: str, peer: str) -> PeerLatency | None:
-        """Return the latency to one peer; None if the node has never sent it a request."""
 
     def uptime(self, node: str) -> UptimeStatistics:
         """Return the uptime statistics."""
 
-    def uptime_history(self, node: str, max_events: int, max_sessions: int) -> JsonObject:
-        """Return the last events and sessions, oldest first. Both limits are at least 1."""
+    def uptime_history(self, node: str) -> UptimeHistory:
+        """Return the last events of the process, oldest first."""
 
     def snapshot(self, node: str) -> SnapshotStatistics:
         """Return the snapshot statistics."""
 
-    def snapshot_history(self, node: str, max_events: int, max_snapshots: int) -> JsonObject:
-        """Return the last events, newest first, and the last snapshots, lowest index first.
-
-        Both limits are at least 1.
-        """
-
     def metrics(self, node: str) -> MetricsTable:
         """Return all custom metrics."""
-
-    def metric(self, node: str, name: str) -> Metric | None:
-        """Return one custom metric, a histogram with its last observations; None if it does not exist."""

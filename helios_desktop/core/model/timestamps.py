@@ -123,16 +123,6 @@ def format_duration(duration_ns: int) -> str:
     return f"{sign}{minutes}m{seconds}s" if minutes else f"{sign}{seconds}s"
 
 
-def format_duration_in_days(duration_ns: int) -> str:
-    """Return the duration as `1d4h5s`: truncated to seconds, and without parts that are zero."""
-    seconds = max(0, duration_ns) // NS
-    days, seconds = divmod(seconds, 86_400)
-    hours, seconds = divmod(seconds, 3_600)
-    minutes, seconds = divmod(seconds, 60)
-    parts = ((days, "d"), (hours, "h"), (minutes, "m"), (seconds, "s"))
-    return "".join(f"{number}{unit}" for number, unit in parts if number) or "0s"
-
-
 def _fraction(number: int, size: int) -> str:
     whole, rest = divmod(number, size)
     if not rest:

@@ -39,7 +39,7 @@ class DemoClient:
         if status == 200:
             return None
         rejection = decode_as(FaultErrorResponse, text)
-        reason = text if isinstance(rejection, Malformed) else rejection.error.removeprefix(f"{rejection.field}: ")
+        reason = text if isinstance(rejection, Malformed) else rejection.error
         return f"The demo server rejected the fault: {reason}"
 
     async def _log_in(self, http: aiohttp.ClientSession) -> None:

@@ -14,12 +14,10 @@ from msgspec import Struct
 
 from helios_desktop.core.model.messages import (
     HealthSummary,
-    Metric,
     MetricsTable,
     PeerLatency,
     SnapshotStatistics,
     Stats,
-    StatusClusterHealth,
     StatusIndices,
     StatusLeader,
     StatusNode,
@@ -35,6 +33,7 @@ from helios_desktop.core.sources.helios.rest import (
     LoginAnswer,
     LoginRequest,
     RefreshRequest,
+    RestCall,
 )
 from helios_gateway.http.health import HEALTH_PATH, METRICS_PATH, READY_PATH
 from helios_gateway.http.rest import CLUSTERS_PATH, FAULTS_PATH, LOGOUT_PATHS, REVOKE_PATH, RevokeRequest
@@ -135,40 +134,17 @@ class ClusterNames(Struct, frozen=True):
     clusters: tuple[NamedCluster, ...]
 
 
-class ConstantResponse(Struct, frozen=True):
-    """The constant response of the Go gateway."""
-
-    message: str
-
-
-class NodeStatus(Struct, frozen=True, omit_defaults=True):
+class NodeStatus(Struct, frozen=True):
     """One node's view of the cluster, in the nested form of the Go gateway. `uptime` is a Go duration."""
 
     node: StatusNode
     leader: StatusLeader
     indices: StatusIndices
     peers: tuple[StatusPeer, ...]
-    sessions: dict[str, Any]
-    tls: dict[str, Any]
     uptime: str
     uptime_stats: UptimeStatistics
     snapshot: SnapshotStatistics
     custom_metrics: MetricsTable
-    cluster_health: StatusClusterHealth | None = None
-
-
-class Peer(Struct, frozen=True):
-    """Another member. `state` is always "Active"."""
-
-    id: str
-    address: str
-    state: str
-
-
-class Peers(Struct, frozen=True):
-    """The other members."""
-
-    peers: tuple[Peer, ...]
 
 
 class LatencyReport(Struct, frozen=True):
@@ -177,50 +153,6 @@ class LatencyReport(Struct, frozen=True):
     aggregated: Stats
     health_summary: HealthSummary
     peers: dict[str, PeerLatency]
-
-
-class SnapshotEventSchema(Struct, frozen=True, omit_defaults=True):
-    """A snapshot that was taken, received or restored, or a failed attempt."""
-
-    timestamp: str
-    type: str
-    snapshot_id: str
-    index: int
-    term: int
-    size: int
-    duration_ms: int
-    success: bool
-    error_message: str | None = None
-    from_peer: str | None = None
-    entries_compacted: int | None = None
-
-
-class SnapshotMetaSchema(Struct, frozen=True):
-    """A snapshot. Sizes are in bytes, durations in nanoseconds."""
-
-    id: str
-    index: int
-    term: int
-    size: int
-    created_at: str
-    creation_duration: int
-    last_restored_at: str | None
-    restore_duration: int
-    node_id: str
-    is_from_peer: bool
-    peer_count: int
-    peers: tuple[str, ...]
-    entries_compacted: int
-
-
-class SnapshotHistory(Struct, frozen=True):
-    """Events, newest first; snapshots, lowest index first; and the total number of each."""
-
-    node_id: str
-    events: tuple[SnapshotEventSchema, ...]
-    snapshots: tuple[SnapshotMetaSchema, ...]
-    total_events: int
-    total_snapshots: int
 
 
 @dataclass(frozen=True, slots=True)
@@ -245,11 +177,8 @@ class Operation:
     status: int = 200
 
 
-def _get(path: str, summary: str, *responses: Any, **query: str) -> Operation:
-    not_found = f"{_GET_ERRORS[404]}, peer or metric" if query.keys() & {"peer_id", "name"} else _GET_ERRORS[404]
-    return Operation(
-        (path,), "get", summary, responses, query={**_NODE_PARAMETER, **query}, errors={**_GET_ERRORS, 404: not_found}
-    )
+def _get(call: RestCall, summary: str, response: Any) -> Operation:
+    return Operation((call.value,), "get", summary, (response,), query=_NODE_PARAMETER, errors=_GET_ERRORS)
 
 
 OPERATIONS: Final = (
@@ -315,38 +244,16 @@ OPERATIONS: Final = (
             **_TOKEN_ERRORS,
             204: "Nothing was recorded in this period",
             400: "The time range is missing or invalid",
-            426: "The client is a version of Helios Desktop that cannot read the recording",
             500: "The recording cannot be read",
             503: "The queue of requests is full, or too slow: repeat the request after Retry-After",
         },
     ),
-    _get("/admin/cluster/status", "The node's view of the cluster", NodeStatus),
-    _get("/admin/cluster/peers", "The other members", Peers),
-    _get(
-        "/admin/cluster/latency",
-        "Latency of the RPCs that the node sends",
-        LatencyReport,
-        PeerLatency,
-        peer_id="Return only this peer.",
-    ),
-    _get("/admin/cluster/uptime", "The node's uptime statistics", UptimeStatistics),
-    _get(
-        "/admin/cluster/uptime/history",
-        "Starts, stops and other events, and sessions between them",
-        UptimeHistory,
-        max_events="Maximum number of events: 100 by default, 1000 at most.",
-        max_sessions="Maximum number of sessions: 50 by default, 1000 at most.",
-    ),
-    _get("/admin/cluster/snapshot", "Statistics of the node's snapshots", SnapshotStatistics),
-    _get(
-        "/admin/cluster/snapshot/history",
-        "The node's snapshots, and their events",
-        SnapshotHistory,
-        events="Maximum number of events: 100 by default, 1000 at most.",
-        snapshots="Maximum number of snapshots: 10 by default, 100 at most.",
-    ),
-    _get("/admin/cluster/metrics", "The custom metrics", MetricsTable, Metric, name="Return only this metric."),
-    _get("/admin/metrics", "The constant response of a Helios gateway; for metrics use /metrics", ConstantResponse),
+    _get(RestCall.STATUS, "The node's view of the cluster", NodeStatus),
+    _get(RestCall.LATENCY, "Latency of the RPCs that the node sends", LatencyReport),
+    _get(RestCall.UPTIME, "The node's uptime statistics", UptimeStatistics),
+    _get(RestCall.UPTIME_HISTORY, "The last 100 starts, stops and changes of leadership", UptimeHistory),
+    _get(RestCall.SNAPSHOT, "The node's latest snapshot", SnapshotStatistics),
+    _get(RestCall.METRICS, "The custom metrics", MetricsTable),
     Operation(
         (FAULTS_PATH,),
         "post",

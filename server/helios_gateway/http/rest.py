@@ -22,9 +22,9 @@ from helios_desktop.core.sources.helios.rest import (
     LoginAnswer,
     LoginRequest,
     RefreshRequest,
+    RestCall,
 )
 from helios_desktop.core.sources.source import MAX_RECORDING_NS
-from helios_desktop.core.system.version import PROGRAM, program_version
 from helios_gateway.accounts.accounts import LoginFailure
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
@@ -48,15 +48,12 @@ _MAX_ERROR_LENGTH: Final = 200
 _ERROR_PATH: Final = re.compile(r" - at `\$\.?([^`]*)`\Z")
 _MISSING_FIELD: Final = re.compile(r"missing required field `([^`]+)`")
 _UNKNOWN_FIELD: Final = re.compile(r"contains unknown field `([^`]+)`")
-_Read = Callable[[web.Request, str], Any]
 _TIME: Final = re.compile(r"[0-9]{1,19}", re.ASCII)
 _CHUNK_BYTES: Final = 64 * 1024
 _CREATE_S: Final = 120.0
 _SEND_S: Final = 600.0
 _STALLED_S: Final = 30.0
 """The time limits for creating a part of a recording, for sending it, and for sending one chunk of it."""
-_MAX_EVENTS: Final = 1000
-_MAX_SNAPSHOTS: Final = 100
 
 
 class RevokeRequest(msgspec.Struct, frozen=True, gc=False, forbid_unknown_fields=True):
@@ -190,9 +187,8 @@ class FaultRoutes:
 
 
 def _fault_error(field: str, reason: str) -> web.Response:
-    sentence = f"{field}: {reason}" if field else reason
-    # The message may quote the request.
-    text = sentence if len(sentence) <= _MAX_ERROR_LENGTH else sentence[: _MAX_ERROR_LENGTH - 1] + "…"
+    # The reason may quote the request.
+    text = reason if len(reason) <= _MAX_ERROR_LENGTH else reason[: _MAX_ERROR_LENGTH - 1] + "…"
     return http_protocol.json({"ok": False, "field": field, "error": text}, status=400)
 
 
@@ -200,7 +196,7 @@ def _field_and_reason(text: str) -> tuple[str, str]:
     """Split an error message of msgspec into the invalid field, "" for the whole body, and the reason."""
     missing = _MISSING_FIELD.search(text)
     if missing is not None:
-        return missing[1], "is missing"
+        return missing[1], "a required field is missing"
     unknown = _UNKNOWN_FIELD.search(text)
     if unknown is not None:
         # If unknown fields were ignored, a misspelled "oneway" would cut both directions and still report success.
@@ -231,9 +227,6 @@ class RecordingRoute:
     async def _send(self, request: web.Request) -> web.StreamResponse:
         claims = authorize(request, self._auth, self._access.can_watch)
         http_protocol.require_method(request, "GET")
-        if request.headers.get(hdrs.USER_AGENT) == PROGRAM:
-            # Only version 0.1.0 sends no number. It would find no incident in a part of a later version's recording.
-            return http_protocol.text(426, f"update this client to Helios Desktop {program_version()}")
         times = [request.query.get(name, "") for name in ("since", "until")]
         since_ns, until_ns = (int(text) if _TIME.fullmatch(text) else 0 for text in times)
         if not 0 < until_ns - since_ns <= MAX_RECORDING_NS:
@@ -285,21 +278,18 @@ class AdminRoutes:
 
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Register the routes."""
-        reads: dict[str, _Read] = {
-            "/admin/cluster/status": lambda _, node: self._admin.status(node),
-            "/admin/cluster/peers": lambda _, node: {"peers": self._admin.peers(node)},
-            "/admin/cluster/latency": self._latency,
-            "/admin/cluster/uptime": lambda _, node: self._admin.uptime(node),
-            "/admin/cluster/uptime/history": self._uptime_history,
-            "/admin/cluster/snapshot": lambda _, node: self._admin.snapshot(node),
-            "/admin/cluster/snapshot/history": self._snapshot_history,
-            "/admin/cluster/metrics": self._metrics,
-            "/admin/metrics": lambda _, _node: {"message": "Metrics endpoint"},
+        reads: dict[RestCall, Callable[[str], object]] = {
+            RestCall.STATUS: self._admin.status,
+            RestCall.LATENCY: self._admin.latency,
+            RestCall.UPTIME: self._admin.uptime,
+            RestCall.UPTIME_HISTORY: self._admin.uptime_history,
+            RestCall.SNAPSHOT: self._admin.snapshot,
+            RestCall.METRICS: self._admin.metrics,
         }
-        for path, read in reads.items():
-            router.add_route("*", path, self._handler(read))
+        for call, read in reads.items():
+            router.add_route("*", call.value, self._handler(read))
 
-    def _handler(self, read: _Read) -> Callable[[web.Request], Any]:
+    def _handler(self, read: Callable[[str], object]) -> Callable[[web.Request], Any]:
         async def handle(request: web.Request) -> web.StreamResponse:
             authorize(request, self._auth, self._access.can_watch)
             node = request.query.get("node") or self._node or self._cluster.main_node()
@@ -308,43 +298,6 @@ class AdminRoutes:
             if not self._cluster.is_running(node):
                 return http_protocol.text(503, f"Raft not enabled: {node} is stopped")
             http_protocol.require_method(request, "GET")
-            response = read(request, node)
-            return response if isinstance(response, web.Response) else http_protocol.json(response)
+            return http_protocol.json(read(node))
 
         return handle
-
-    def _latency(self, request: web.Request, node: str) -> Any:
-        peer = request.query.get("peer_id")
-        if not peer:
-            return self._admin.latency(node)
-        response = self._admin.peer_latency(node, peer)
-        return http_protocol.text(404, f"Peer not found: {peer}") if response is None else response
-
-    def _uptime_history(self, request: web.Request, node: str) -> Any:
-        return self._admin.uptime_history(
-            node,
-            _count_parameter(request, "max_events", 100, _MAX_EVENTS),
-            _count_parameter(request, "max_sessions", 50, _MAX_EVENTS),
-        )
-
-    def _snapshot_history(self, request: web.Request, node: str) -> Any:
-        return self._admin.snapshot_history(
-            node,
-            _count_parameter(request, "events", 100, _MAX_EVENTS),
-            _count_parameter(request, "snapshots", 10, _MAX_SNAPSHOTS),
-        )
-
-    def _metrics(self, request: web.Request, node: str) -> Any:
-        name = request.query.get("name")
-        if not name:
-            return self._admin.metrics(node)
-        response = self._admin.metric(node, name)
-        return http_protocol.text(404, f"metric {name} not found") if response is None else response
-
-
-def _count_parameter(request: web.Request, name: str, default: int, maximum: int) -> int:
-    """Return the limit in the query. As in the Go gateway, an invalid value means the default."""
-    text = request.query.get(name, "")
-    if not (text.isascii() and text.isdigit() and len(text) < 10):
-        return default
-    return min(int(text), maximum) or default

@@ -385,11 +385,9 @@ class ObservedCluster:
             return None
         overview = self._overview.describe(self._monitor.state, self._monitor.now_ns())
         # Why the cluster is not observed is usually in `detail` already.
-        lines = self.readiness().problems.values()
-        return {
-            **overview,
-            "problems": "\n".join(line for line in lines if not line.endswith(f": {overview['detail']}")),
-        }
+        readiness = self.readiness()
+        lines = [line for check, line in readiness.problems.items() if readiness.checks[check] != overview["detail"]]
+        return {**overview, "problems": "\n".join(lines)}
 
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
         """Write what was recorded in that time to a new file. Return False if that is nothing. Raises OSError."""

@@ -1,10 +1,11 @@
 """The bodies of messages and REST responses, built from what the simulated nodes have recorded (wire.md §3 and §5).
 
+Of the statistics of the Go gateway, they have only what the guide documents or our client reads.
 Durations are in simulated time, points in time are converted to the wall clock.
 """
 
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any, Final
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Final
 
 from helios_desktop.core.model.messages import (
     Latency,
@@ -15,35 +16,28 @@ from helios_desktop.core.model.messages import (
     Stats,
     Status,
     Uptime,
+    UptimeEvent,
+    UptimeHistory,
     UptimeStatistics,
 )
 from helios_desktop.core.model.timestamps import (
     NS,
     ZERO_TIME_S,
     format_duration,
-    format_duration_in_days,
     format_timestamp,
 )
-from helios_gateway.simulation.engine.history import percentile, standard_deviation
+from helios_gateway.simulation.engine.history import percentile
 from helios_gateway.simulation.engine.reports import (
     MetricView,
     NodeView,
     PeerRecord,
     RpcRecord,
-    SessionRecord,
-    SimulatedSnapshotEvent,
-    SimulatedSnapshotMeta,
-    SimulatedUptimeEvent,
     SnapshotRecord,
     UptimeRecord,
 )
 
 HEALTHY_FOR_S: Final = 30.0
 """A peer counts as healthy for this long after its last reply (wire.md §3.1)."""
-ZERO_TIME: Final = "0001-01-01T00:00:00Z"
-_SNAPSHOT_INTERVAL: Final = "0s"
-"""Simulated nodes take snapshots by the length of the log, not by time."""
-_DAY_S: Final = 86_400.0
 
 WallNs = Callable[[float], int]
 """Converts simulated seconds to wall-clock time in nanoseconds since the epoch."""
@@ -84,13 +78,12 @@ def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:
 
 
 def combined(records: Iterable[RpcRecord]) -> RpcRecord:
-    """Combine several records into one. Percentiles and standard deviation are those of all their recent samples."""
+    """Combine several records into one. Percentiles are those of all their recent samples."""
     records = tuple(records)
     error_count = sum(record.error_count for record in records)
-    last_error_at_s = max((at_s for record in records if (at_s := record.last_error_at_s) is not None), default=None)
     with_replies = [record for record in records if record.count]
     if not with_replies:
-        return RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, error_count, last_error_at_s)
+        return RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, error_count)
     count = sum(record.count for record in with_replies)
     recent = sorted(duration_ms for record in with_replies for duration_ms in record.recent_ms)
     return RpcRecord(
@@ -102,9 +95,7 @@ def combined(records: Iterable[RpcRecord]) -> RpcRecord:
         percentile(recent, 0.50),
         percentile(recent, 0.90),
         percentile(recent, 0.99),
-        standard_deviation(recent),
         error_count,
-        last_error_at_s,
     )
 
 
@@ -122,16 +113,14 @@ def peer_table(view: NodeView, now_s: float, wall_ns: WallNs) -> dict[str, PeerL
 def peer_latency(peer: str, record: PeerRecord, now_s: float, wall_ns: WallNs) -> PeerLatency:
     """Return the latency to one peer."""
     contact_s = record.last_contact_s
-    contact_ns = ZERO_TIME_S * NS if contact_s is None else wall_ns(contact_s)
     return PeerLatency(
         peer_id=peer,
         address=record.address,
         append_entries=full_stats(record.append_entries),
         request_vote=full_stats(record.request_vote),
         install_snapshot=full_stats(record.install_snapshot),
-        aggregated=full_stats(record.aggregated, wall_ns),
-        last_contact=ZERO_TIME if contact_s is None else format_timestamp(contact_ns),
-        last_contact_unix=contact_ns // NS,
+        aggregated=full_stats(record.aggregated),
+        last_contact_unix=ZERO_TIME_S if contact_s is None else wall_ns(contact_s) // NS,
         reachable=record.reachable,
         consecutive_errors=record.consecutive_errors,
         connection_healthy=is_healthy(record, now_s),
@@ -144,9 +133,8 @@ def is_healthy(record: PeerRecord, now_s: float) -> bool:
     return record.reachable and contact_s is not None and now_s - contact_s < HEALTHY_FOR_S
 
 
-def full_stats(record: RpcRecord, wall_ns: WallNs | None = None) -> Stats:
-    """Return the statistics with all their keys (wire.md §3.5); with `last_error_unix` only if `wall_ns` is given."""
-    last_error_at_s = record.last_error_at_s
+def full_stats(record: RpcRecord) -> Stats:
+    """Return the statistics with the keys of the Go gateway (wire.md §3.5)."""
     return Stats(
         count=record.count,
         last_value_ms=_ms(record.last_ms),
@@ -156,9 +144,7 @@ def full_stats(record: RpcRecord, wall_ns: WallNs | None = None) -> Stats:
         p50_value_ms=_ms(record.p50_ms),
         p90_value_ms=_ms(record.p90_ms),
         p99_value_ms=_ms(record.p99_ms),
-        std_dev_ms=_ms(record.std_dev_ms),
         error_count=record.error_count,
-        last_error_unix=None if last_error_at_s is None or wall_ns is None else wall_ns(last_error_at_s) // NS,
     )
 
 
@@ -187,31 +173,13 @@ def changed_metrics(metrics: Mapping[str, MetricView]) -> dict[str, Metric]:
     return {name: Metric(metric.type, _number(metric.value), metric.help) for name, metric in metrics.items()}
 
 
-def metrics_table(metrics: Mapping[str, MetricView], wall_ns: WallNs) -> MetricsTable:
-    """Return all metrics, with their number per type."""
-    types = [metric.type for metric in metrics.values()]
-    return MetricsTable(
-        metrics={name: full_metric(name, metric, wall_ns) for name, metric in metrics.items()},
-        total_metrics=len(types),
-        counter_metrics=types.count("counter"),
-        gauge_metrics=types.count("gauge"),
-        histogram_metrics=types.count("histogram"),
-    )
-
-
-def full_metric(name: str, metric: MetricView, wall_ns: WallNs, *, has_observations: bool = False) -> Metric:
-    """Return a metric with all its keys; with observations only if `has_observations`."""
-    return Metric(
-        type=metric.type,
-        value=_number(metric.value),
-        help=metric.help,
-        name=name,
-        labels=metric.labels,
-        buckets=metric.buckets,
-        created_at=format_timestamp(wall_ns(metric.created_s)),
-        updated_at=format_timestamp(wall_ns(metric.updated_s)),
-        observations=metric.observations or None if has_observations else None,
-    )
+def metrics_table(metrics: Mapping[str, MetricView]) -> MetricsTable:
+    """Return all metrics, with their labels."""
+    table = {
+        name: Metric(metric.type, _number(metric.value), metric.help, labels=metric.labels)
+        for name, metric in metrics.items()
+    }
+    return MetricsTable(table, len(table))
 
 
 def _number(value: float) -> int | float:
@@ -222,99 +190,19 @@ def _number(value: float) -> int | float:
 # Snapshots
 
 
-def snapshot_statistics(record: SnapshotRecord, now_s: float, wall_ns: WallNs) -> SnapshotStatistics:
-    """Return the statistics with all their keys."""
-    latest = record.latest
-    age_s = 0.0 if latest is None else now_s - latest.created_s
+def snapshot_statistics(snapshots: Sequence[SnapshotRecord], now_s: float) -> SnapshotStatistics:
+    """Return the facts about the latest snapshot."""
+    if not snapshots:
+        return SnapshotStatistics(has_snapshot=False)
+    latest = snapshots[-1]
     return SnapshotStatistics(
-        has_snapshot=latest is not None,
-        latest_snapshot_id=None if latest is None else latest.id,
-        latest_snapshot_index=0 if latest is None else latest.index,
-        latest_snapshot_term=0 if latest is None else latest.term,
-        latest_snapshot_size=0 if latest is None else latest.size_bytes,
-        latest_snapshot_time=None if latest is None else format_timestamp(wall_ns(latest.created_s), 0),
-        latest_snapshot_time_unix=0 if latest is None else wall_ns(latest.created_s) // NS,
-        latest_snapshot_age_ms=int(age_s * 1e3),
-        latest_snapshot_age="" if latest is None else _age(age_s),
-        total_snapshots=record.tracked,
-        total_snapshots_created=record.created,
-        total_snapshots_received=record.received,
-        total_restores=record.restores,
-        failed_creations=record.failed_creations,
-        failed_restores=0,
-        total_bytes_written=record.bytes_written,
-        total_entries_compacted=record.entries_compacted,
-        avg_snapshot_size=record.total_size_bytes // record.tracked if record.tracked else 0,
-        largest_snapshot_size=record.largest_size_bytes,
-        avg_creation_time_ms=round(record.total_creation_ms / record.created) if record.created else 0,
-        max_creation_time_ms=round(record.max_creation_ms),
-        last_creation_time_ms=round(record.last_creation_ms),
-        avg_restore_time_ms=0,
-        last_restore_time_ms=0,
-        snapshot_interval_ms=0,
-        snapshot_interval=_SNAPSHOT_INTERVAL,
-        snapshot_threshold=record.threshold,
-        retention_count=1,
-        time_since_last_snapshot_ms=int(age_s * 1e3),
-        time_since_last_snapshot="" if latest is None else _age(age_s),
-        snapshots_on_disk=0 if latest is None else 1,
+        has_snapshot=True,
+        latest_snapshot_index=latest.index,
+        latest_snapshot_term=latest.term,
+        latest_snapshot_size=latest.size_bytes,
+        latest_snapshot_age_ms=int((now_s - latest.created_s) * 1e3),
+        last_creation_time_ms=None if latest.creation_ms is None else round(latest.creation_ms),
     )
-
-
-def snapshot_history(
-    node: str, record: SnapshotRecord, wall_ns: WallNs, max_events: int, max_snapshots: int
-) -> dict[str, Any]:
-    """Return the last events, newest first, and the last snapshots, lowest index first (wire.md §5)."""
-    return {
-        "node_id": node,
-        "events": [_snapshot_event(event, wall_ns) for event in reversed(record.events[-max_events:])],
-        "snapshots": [_snapshot_meta(node, snapshot, wall_ns) for snapshot in record.snapshots[-max_snapshots:]],
-        "total_events": len(record.events),
-        "total_snapshots": len(record.snapshots),
-    }
-
-
-def _snapshot_event(event: SimulatedSnapshotEvent, wall_ns: WallNs) -> dict[str, Any]:
-    body: dict[str, Any] = {
-        "timestamp": format_timestamp(wall_ns(event.at_s)),
-        "type": event.type,
-        "snapshot_id": f"{event.term}-{event.index}",
-        "index": event.index,
-        "term": event.term,
-        "size": event.size_bytes,
-        "duration_ms": round(event.duration_ms),
-        "success": event.is_success,
-    }
-    if event.error_message:
-        body["error_message"] = event.error_message
-    if event.from_peer:
-        body["from_peer"] = event.from_peer
-    if event.entries_compacted:
-        body["entries_compacted"] = event.entries_compacted
-    return body
-
-
-def _snapshot_meta(node: str, snapshot: SimulatedSnapshotMeta, wall_ns: WallNs) -> dict[str, Any]:
-    restored_s = snapshot.last_restored_s
-    return {
-        "id": snapshot.id,
-        "index": snapshot.index,
-        "term": snapshot.term,
-        "size": snapshot.size_bytes,
-        "created_at": format_timestamp(wall_ns(snapshot.created_s)),
-        "creation_duration": round(snapshot.creation_ms * 1e6),
-        "last_restored_at": None if restored_s is None else format_timestamp(wall_ns(restored_s)),
-        "restore_duration": 0,
-        "node_id": node,
-        "is_from_peer": snapshot.is_received,
-        "peer_count": len(snapshot.peers),
-        "peers": snapshot.peers,
-        "entries_compacted": snapshot.entries_compacted,
-    }
-
-
-def _age(seconds: float) -> str:
-    return format_duration(round(seconds) * NS)
 
 
 # Uptime
@@ -322,154 +210,40 @@ def _age(seconds: float) -> str:
 
 def uptime(record: UptimeRecord, now_s: float) -> Uptime:
     """Return the body of `uptime`."""
-    total_s = sum(_session_s(session, now_s) for session in record.sessions)
-    return Uptime(
-        current_uptime=_go_duration(_current_uptime_s(record, now_s)),
+    current_s, total_s = _uptimes_s(record, now_s)
+    return Uptime(_go_duration(current_s), len(record.sessions), _go_duration(total_s))
+
+
+def uptime_statistics(record: UptimeRecord, now_s: float) -> UptimeStatistics:
+    """Return the uptime, and the numbers of restarts and crashes."""
+    current_s, total_s = _uptimes_s(record, now_s)
+    return UptimeStatistics(
+        current_uptime_ms=int(current_s * 1e3),
         total_sessions=len(record.sessions),
-        total_uptime=_go_duration(total_s),
+        total_uptime_ms=int(total_s * 1e3),
+        total_restarts=len(record.sessions) - 1,
+        total_crashes=sum(session.end_reason == "crash" for session in record.sessions),
     )
 
 
-def _current_uptime_s(record: UptimeRecord, now_s: float) -> float:
-    """Return the uptime of the current session in seconds; 0 if the process is stopped."""
-    return 0.0 if record.session_started_s is None else now_s - record.session_started_s
+def uptime_history(node: str, record: UptimeRecord, now_s: float, wall_ns: WallNs) -> UptimeHistory:
+    """Return the last events, oldest first, and the statistics (wire.md §5)."""
+    events = tuple(
+        UptimeEvent(
+            event.type, format_timestamp(wall_ns(event.at_s), 0), reason=event.reason or None, term=event.term or None
+        )
+        for event in record.events
+    )
+    return UptimeHistory(node, events, uptime_statistics(record, now_s))
+
+
+def _uptimes_s(record: UptimeRecord, now_s: float) -> tuple[float, float]:
+    """Return the uptime of the running process, 0 if it is stopped, and that of all its runs."""
+    current_s = sum(now_s - session.start_s for session in record.sessions if session.end_s is None)
+    ended_s = sum(session.end_s - session.start_s for session in record.sessions if session.end_s is not None)
+    return current_s, ended_s + current_s
 
 
 def _go_duration(seconds: float) -> str:
     """Return the duration in the format of Go, rounded to milliseconds."""
     return format_duration(round(seconds * 1e3) * 1_000_000)
-
-
-def uptime_statistics(record: UptimeRecord, now_s: float, wall_ns: WallNs) -> UptimeStatistics:
-    """Return all statistics of wire.md §3.5, without the bugs of the Go gateway that are listed there."""
-    sessions = record.sessions
-    durations_s = [_session_s(session, now_s) for session in sessions]
-    total_s = sum(durations_s)
-    leader_s = sum(session.leader_s for session in sessions)
-    follower_s = sum(session.follower_s for session in sessions)
-    candidate_s = sum(session.candidate_s for session in sessions)
-    elections = sum(session.elections for session in sessions)
-    crashes = [session for session in sessions if session.end_reason == "crash"]
-    down_s = max(0.0, now_s - record.first_tracked_s - total_s)
-    between_failures_s = total_s / len(crashes) if crashes else 0.0
-    started_s = sessions[-1].start_s if record.session_started_s is None else record.session_started_s
-    crashed_at_s = crashes[-1].end_s if crashes else None
-    return UptimeStatistics(
-        current_session_start=_timestamp(started_s, wall_ns),
-        current_uptime_ms=_uptime_ms(_current_uptime_s(record, now_s)),
-        current_uptime_str=_duration_text(_current_uptime_s(record, now_s)),
-        total_sessions=len(sessions),
-        total_uptime_ms=_uptime_ms(total_s),
-        total_uptime_str=_duration_text(total_s),
-        total_downtime_ms=_uptime_ms(down_s),
-        total_downtime_str=_duration_text(down_s),
-        longest_session_ms=_uptime_ms(max(durations_s)),
-        longest_session_str=_duration_text(max(durations_s)),
-        shortest_session_ms=_uptime_ms(min(durations_s)),
-        shortest_session_str=_duration_text(min(durations_s)),
-        average_session_ms=_uptime_ms(total_s / len(sessions)),
-        average_session_str=_duration_text(total_s / len(sessions)),
-        uptime_percentage_24h=_uptime_percentage(record, now_s, _DAY_S),
-        uptime_percentage_7d=_uptime_percentage(record, now_s, 7 * _DAY_S),
-        uptime_percentage_30d=_uptime_percentage(record, now_s, 30 * _DAY_S),
-        uptime_percentage_all=_uptime_percentage(record, now_s, now_s - record.first_tracked_s),
-        total_leader_time_ms=_uptime_ms(leader_s),
-        total_leader_time_str=_duration_text(leader_s),
-        total_follower_time_ms=_uptime_ms(follower_s),
-        total_follower_time_str=_duration_text(follower_s),
-        total_candidate_time_ms=_uptime_ms(candidate_s),
-        total_candidate_time_str=_duration_text(candidate_s),
-        leadership_ratio=leader_s / total_s if total_s else 0.0,
-        total_elections=elections,
-        total_terms_as_leader=elections,  # the winner of an election leads for that one term
-        total_restarts=len(sessions) - 1,
-        total_crashes=len(crashes),
-        last_restart=_timestamp(sessions[-1].start_s, wall_ns) if len(sessions) > 1 else None,
-        last_crash=None if crashed_at_s is None else _timestamp(crashed_at_s, wall_ns),
-        mtbf_ms=_uptime_ms(between_failures_s),
-        mtbf_str=_duration_text(between_failures_s),
-        first_tracked_time=_timestamp(record.first_tracked_s, wall_ns),
-    )
-
-
-def uptime_history(
-    node: str, record: UptimeRecord, now_s: float, wall_ns: WallNs, max_events: int, max_sessions: int
-) -> dict[str, Any]:
-    """Return the last events and sessions, oldest first (wire.md §5)."""
-    return {
-        "node_id": node,
-        "events": [_uptime_event(event, wall_ns) for event in record.events[-max_events:]],
-        "stats": uptime_statistics(record, now_s, wall_ns),
-        "recent_sessions": [_session(session, now_s, wall_ns) for session in record.sessions[-max_sessions:]],
-    }
-
-
-def _uptime_event(event: SimulatedUptimeEvent, wall_ns: WallNs) -> dict[str, Any]:
-    body: dict[str, Any] = {
-        "timestamp": _timestamp(event.at_s, wall_ns),
-        "timestamp_unix": wall_ns(event.at_s) // NS,
-        "type": event.type,
-    }
-    if event.reason:
-        body["reason"] = event.reason
-    if event.duration_s:
-        body["duration_ms"] = _uptime_ms(event.duration_s)
-    body["duration_str"] = _duration_text(event.duration_s or 0.0)
-    body["state"] = event.state
-    if event.term:
-        body["term"] = event.term
-    if event.leader_id:
-        body["leader_id"] = event.leader_id
-    return body
-
-
-def _session(session: SessionRecord, now_s: float, wall_ns: WallNs) -> dict[str, Any]:
-    body: dict[str, Any] = {
-        "start_time": _timestamp(session.start_s, wall_ns),
-        "start_time_unix": wall_ns(session.start_s) // NS,
-    }
-    if session.end_s is not None:
-        body["end_time"] = _timestamp(session.end_s, wall_ns)
-        body["end_time_unix"] = wall_ns(session.end_s) // NS
-    duration_s = _session_s(session, now_s)
-    body |= {"duration_ms": _uptime_ms(duration_s), "duration_str": _duration_text(duration_s)}
-    if session.end_reason:
-        body["end_reason"] = session.end_reason
-    return body | {
-        "leader_time_ms": _uptime_ms(session.leader_s),
-        "leader_time_str": _duration_text(session.leader_s),
-        "follower_time_ms": _uptime_ms(session.follower_s),
-        "follower_time_str": _duration_text(session.follower_s),
-        "candidate_time_ms": _uptime_ms(session.candidate_s),
-        "candidate_time_str": _duration_text(session.candidate_s),
-        "elections": session.elections,
-        "terms_served": session.elections,
-    }
-
-
-def _session_s(session: SessionRecord, now_s: float) -> float:
-    return (now_s if session.end_s is None else session.end_s) - session.start_s
-
-
-def _uptime_percentage(record: UptimeRecord, now_s: float, window_s: float) -> float:
-    """Return the uptime in the last `window_s`, 0 to 100. Time before the node was first tracked does not count."""
-    since_s = max(record.first_tracked_s, now_s - window_s)
-    if now_s <= since_s:
-        return 100.0
-    up_s = sum(
-        max(0.0, (now_s if session.end_s is None else session.end_s) - max(since_s, session.start_s))
-        for session in record.sessions
-    )
-    return min(100.0, 100.0 * up_s / (now_s - since_s))
-
-
-def _timestamp(at_s: float, wall_ns: WallNs) -> str:
-    return format_timestamp(wall_ns(at_s), 0)
-
-
-def _uptime_ms(seconds: float) -> int:
-    return int(seconds * 1e3)
-
-
-def _duration_text(seconds: float) -> str:
-    return format_duration_in_days(int(seconds * 1e9))

@@ -5,28 +5,26 @@ import math
 from bisect import bisect_left
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, Final, TypeVar, assert_never
+from typing import Any, Final, assert_never
 
-from msgspec import Struct
+from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
     Latency,
-    Metric,
     MetricsTable,
     PeerChange,
-    PeerLatency,
     ServerError,
     Snapshot,
     SnapshotStatistics,
     StateChange,
     Status,
-    StatusClusterHealth,
     StatusIndices,
     StatusLeader,
     StatusNode,
     StatusPeer,
     StatusPeerLatency,
     Uptime,
+    UptimeHistory,
     UptimeStatistics,
 )
 from helios_desktop.core.model.timestamps import NS, ZERO_TIME_S
@@ -64,19 +62,6 @@ _STEP_SLICE_S: Final = 1.0
 _PAST_STEP_S: Final = 0.1
 _MAX_CLOCK_POINTS: Final = 1000
 _CLOCK_JUMP_NS: Final = 500_000_000
-
-_UPTIME_IN_STATUS: Final = (
-    *("current_uptime_ms", "current_uptime_str", "total_uptime_ms", "total_uptime_str", "total_sessions"),
-    *("uptime_percentage_24h", "uptime_percentage_7d", "uptime_percentage_all", "total_restarts", "total_crashes"),
-    *("leadership_ratio", "total_elections", "first_tracked_time"),
-)
-_SNAPSHOT_IN_STATUS: Final = (
-    *("has_snapshot", "latest_snapshot_id", "latest_snapshot_index", "latest_snapshot_term", "latest_snapshot_size"),
-    *("latest_snapshot_time", "latest_snapshot_age_ms", "latest_snapshot_age", "total_snapshots"),
-    *("total_snapshots_created", "total_snapshots_received", "total_restores", "total_bytes_written"),
-    *("failed_creations", "failed_restores", "avg_creation_time_ms", "snapshot_interval", "snapshot_threshold"),
-)
-S = TypeVar("S", bound=Struct)
 
 
 class SimulationClock:
@@ -140,24 +125,16 @@ class SimulatedAdmin:
         view = self._view(node)
         now_s = self._now_s()
         addresses = {view.id: view.address} | {peer.id: peer.address for peer in view.peers}
-        health = _cluster_health(view, now_s)
         return {
             "node": StatusNode(view.id, view.role, view.term),
             "leader": StatusLeader(view.leader, addresses.get(view.leader, ""), view.role == "Leader"),
             "indices": StatusIndices(view.last_log_index, view.last_log_term, view.commit_index, view.last_applied),
             "peers": [self._status_peer(peer, view.latency.get(peer.id), now_s) for peer in view.peers],
-            "sessions": {"active_count": 0},
-            "tls": {"enabled": False, "verify_peer": False},
             "uptime": response_bodies.uptime(view.uptime, now_s).current_uptime,
-            "uptime_stats": _select_fields(_UPTIME_IN_STATUS, self.uptime(node)),
-            **({} if health is None else {"cluster_health": health}),
-            "snapshot": _select_fields(_SNAPSHOT_IN_STATUS, self.snapshot(node)),
-            "custom_metrics": response_bodies.metrics_table(view.metrics, self._wall_ns),
+            "uptime_stats": self.uptime(node),
+            "snapshot": replace(self.snapshot(node), last_creation_time_ms=None),  # as in the Go gateway
+            "custom_metrics": self.metrics(node),
         }
-
-    def peers(self, node: str) -> list[JsonObject]:
-        """Return the other members. The Go gateway always reports the state "Active"."""
-        return [{"id": peer.id, "address": peer.address, "state": "Active"} for peer in self._view(node).peers]
 
     def latency(self, node: str) -> JsonObject:
         """Return the latency to each peer and to all of them."""
@@ -173,39 +150,21 @@ class SimulatedAdmin:
             "peers": response_bodies.peer_table(view, now_s, self._wall_ns),
         }
 
-    def peer_latency(self, node: str, peer: str) -> PeerLatency | None:
-        """Return the latency to one peer."""
-        record = self._view(node).latency.get(peer)
-        return None if record is None else response_bodies.peer_latency(peer, record, self._now_s(), self._wall_ns)
-
     def uptime(self, node: str) -> UptimeStatistics:
         """Return the uptime statistics."""
-        return response_bodies.uptime_statistics(self._view(node).uptime, self._now_s(), self._wall_ns)
+        return response_bodies.uptime_statistics(self._view(node).uptime, self._now_s())
 
-    def uptime_history(self, node: str, max_events: int, max_sessions: int) -> JsonObject:
-        """Return the last events and sessions."""
-        record = self._view(node).uptime
-        return response_bodies.uptime_history(node, record, self._now_s(), self._wall_ns, max_events, max_sessions)
+    def uptime_history(self, node: str) -> UptimeHistory:
+        """Return the last events of the process."""
+        return response_bodies.uptime_history(node, self._view(node).uptime, self._now_s(), self._wall_ns)
 
     def snapshot(self, node: str) -> SnapshotStatistics:
-        """Return the snapshot statistics."""
-        return response_bodies.snapshot_statistics(self._view(node).snapshots, self._now_s(), self._wall_ns)
-
-    def snapshot_history(self, node: str, max_events: int, max_snapshots: int) -> JsonObject:
-        """Return the last events and snapshots."""
-        record = self._view(node).snapshots
-        return response_bodies.snapshot_history(node, record, self._wall_ns, max_events, max_snapshots)
+        """Return the facts about the latest snapshot."""
+        return response_bodies.snapshot_statistics(self._view(node).snapshots, self._now_s())
 
     def metrics(self, node: str) -> MetricsTable:
         """Return all custom metrics."""
-        return response_bodies.metrics_table(self._view(node).metrics, self._wall_ns)
-
-    def metric(self, node: str, name: str) -> Metric | None:
-        """Return one custom metric."""
-        metric = self._view(node).metrics.get(name)
-        if metric is None:
-            return None
-        return response_bodies.full_metric(name, metric, self._wall_ns, has_observations=True)
+        return response_bodies.metrics_table(self._view(node).metrics)
 
     def _status_peer(self, peer: PeerView, record: PeerRecord | None, now_s: float) -> StatusPeer:
         return StatusPeer(
@@ -235,26 +194,6 @@ class SimulatedAdmin:
             connection_healthy=response_bodies.is_healthy(record, now_s),
             consecutive_errors=record.consecutive_errors,
         )
-
-
-def _select_fields(names: tuple[str, ...], struct: S) -> S:
-    return type(struct)(**{name: getattr(struct, name) for name in names})
-
-
-def _cluster_health(view: NodeView, now_s: float) -> StatusClusterHealth | None:
-    if not view.latency:
-        return None
-    healthy = sum(response_bodies.is_healthy(record, now_s) for record in view.latency.values())
-    combined = response_bodies.combined(record.aggregated for record in view.latency.values())
-    stats = response_bodies.full_stats(combined)
-    return StatusClusterHealth(
-        healthy_peers=healthy,
-        unhealthy_peers=len(view.latency) - healthy,
-        total_peers=len(view.latency),
-        avg_cluster_latency_ms=stats.avg_value_ms,
-        max_cluster_latency_ms=stats.max_value_ms,
-        cluster_error_rate=response_bodies.error_rate(combined),
-    )
 
 
 class SimulatedCluster:

@@ -4,7 +4,7 @@ import pytest
 from hypothesis import example, given
 from hypothesis import strategies as st
 
-from helios_desktop.core.model.timestamps import format_duration, format_duration_in_days, parse_duration
+from helios_desktop.core.model.timestamps import format_duration, parse_duration
 
 S = 10**9
 INT64 = st.integers(min_value=-(2**63), max_value=2**63 - 1)
@@ -86,21 +86,16 @@ def test_durations_are_formatted_like_go(duration_ns: int, text: str) -> None:
 
 @pytest.mark.parametrize(
     ("duration_s", "text"),
-    [(-1, "0s"), (0, "0s"), (59, "59s"), (3_600, "1h"), (86_400, "1d"), (100_805, "1d4h5s"), (259_320, "3d2m")],
+    [(0, "0s"), (59, "59s"), (3_600, "1h"), (86_400, "1d"), (100_805, "1d4h5s"), (259_320, "3d2m")],
 )
-def test_durations_with_days_are_formatted(duration_s: int, text: str) -> None:
-    assert format_duration_in_days(duration_s * S) == text
+def test_durations_with_days_are_parsed(duration_s: int, text: str) -> None:
+    assert parse_duration(text) == duration_s * S
 
 
 @given(INT64)
 @example(-1)
 def test_go_durations_are_parsed(duration_ns: int) -> None:
     assert parse_duration(format_duration(duration_ns)) == duration_ns
-
-
-@given(st.integers(min_value=0, max_value=2**63 - 1))
-def test_duration_with_days_is_parsed_to_the_second(duration_ns: int) -> None:
-    assert parse_duration(format_duration_in_days(duration_ns)) == duration_ns // S * S
 
 
 @given(st.text(alphabet="0123456789.dhmsnuµ+- ", max_size=30))

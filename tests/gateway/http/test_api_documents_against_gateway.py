@@ -142,9 +142,8 @@ async def _reading(
 
 async def _read_all(http: aiohttp.ClientSession, seen: Seen, cluster: SimulatedCluster) -> None:
     peer = next(node for node in cluster.members() if cluster.admin.status(node)["node"].state == "Leader")
-    metric = next(iter(cluster.admin.metrics("node1").metrics))
     reads = [path for call in OPERATIONS if call.method == "get" and call.status == 200 for path in call.paths]
-    for url in [*reads, f"/admin/cluster/latency?node={peer}", f"/admin/cluster/metrics?name={metric}"]:
+    for url in [*reads, f"/admin/cluster/latency?node={peer}"]:
         await seen.call(http, "get", url)
 
 
@@ -161,7 +160,7 @@ async def _be_refused(http: aiohttp.ClientSession, seen: Seen) -> None:
     await seen.call(http, "post", "/api/admin/revoke", {"username": "nobody"})
     await seen.call(http, "post", "/api/auth/logout")
     await seen.call(http, "post", "/api/v1/auth/logout")
-    await seen.call(http, "get", "/admin/cluster/peers")
+    await seen.call(http, "get", "/admin/cluster/uptime")
 
 
 def test_openapi_document_has_exactly_the_routes(seen: Seen) -> None:

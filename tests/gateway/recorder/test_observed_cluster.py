@@ -41,7 +41,7 @@ from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios import connection, timers
 from helios_desktop.core.sources.helios.client import GatewayClient, open_download
-from helios_desktop.core.sources.helios.rest import LOGIN_PATHS, RECORDING_PATH
+from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.sources.net.address import short_name
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -258,13 +258,6 @@ async def test_desktop_app_is_asked_to_update_by_a_later_gateway(observed: Obser
         assert f"update this client to Helios Desktop {program_version()}" in observer.detail
         assert assess(monitor.state).level is Health.UNKNOWN
         assert not monitor.state.members
-
-
-async def test_version_0_1_is_asked_to_update_instead_of_getting_a_recording(observed: Observed) -> None:
-    async with observed.serving(), aiohttp.ClientSession(headers={"User-Agent": "helios-desktop"}) as http:
-        login = {"Authorization": f"Bearer {await log_in(http, observed.url)}"}
-        async with http.get(f"{observed.url}{RECORDING_PATH}?since=1&until=2", headers=login) as response:
-            assert (response.status, "update this client" in await response.text()) == (426, True)
 
 
 async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:

@@ -7,7 +7,7 @@ from helios_gateway.simulation import response_bodies
 from helios_gateway.simulation.engine.history import RpcTimings
 from helios_gateway.simulation.engine.reports import PeerRecord, RpcRecord, SessionRecord, UptimeRecord
 
-EMPTY = RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0, None)
+EMPTY = RpcRecord(0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0.0, 0)
 
 
 def record_of(*durations_s: float) -> RpcRecord:
@@ -49,18 +49,14 @@ def test_unreachable_peer_has_the_zero_time_as_last_contact() -> None:
     latency = response_bodies.peer_latency(
         "node2", PeerRecord("a", EMPTY, EMPTY, EMPTY, EMPTY, None, False, 4), 9.0, wall_ns
     )
-    assert (latency.last_contact, latency.last_contact_unix) == ("0001-01-01T00:00:00Z", ZERO_TIME_S)
+    assert latency.last_contact_unix == ZERO_TIME_S
     assert (latency.reachable, latency.connection_healthy, latency.consecutive_errors) == (False, False, 4)
 
 
 def test_uptime_statistics_count_sessions_and_crashes() -> None:
-    crashed = SessionRecord(0.0, 60.0, "crash", 30.0, 29.0, 1.0, 1)
-    running = SessionRecord(90.0, None, None, 0.0, 30.0, 0.0, 0)
-    record = UptimeRecord(90.0, (crashed, running), (), 0.0)
-    statistics = response_bodies.uptime_statistics(record, 120.0, wall_ns)
-    assert (statistics.total_uptime_ms, statistics.total_downtime_ms) == (90_000, 30_000)
-    assert (statistics.total_restarts, statistics.total_crashes, statistics.mtbf_str) == (1, 1, "1m30s")
-    assert statistics.uptime_percentage_all == statistics.uptime_percentage_24h == pytest.approx(75.0)
-    assert statistics.leadership_ratio == pytest.approx(1 / 3)
+    record = UptimeRecord((SessionRecord(0.0, 60.0, "crash"), SessionRecord(90.0)), ())
+    statistics = response_bodies.uptime_statistics(record, 120.0)
+    assert (statistics.current_uptime_ms, statistics.total_uptime_ms) == (30_000, 90_000)
+    assert (statistics.total_restarts, statistics.total_crashes) == (1, 1)
     assert response_bodies.uptime(record, 120.0).current_uptime == "30s"
     assert response_bodies.uptime(record, 120.0).total_uptime == "1m30s"

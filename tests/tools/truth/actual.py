@@ -165,8 +165,8 @@ class Truth:
 
     def _is_stalled(self, leader: Raft) -> bool:
         """Return whether nothing is applied, because the log of a Go gateway has restarted (wire.md §9)."""
-        snapshots = self._cluster.servers[leader.id].snapshots.to_record().snapshots if self._has_go_log else ()
-        return bool(snapshots) and leader.storage.log.last_index <= 2 * snapshots[0].index
+        snapshots = self._cluster.servers[leader.id].snapshots
+        return self._has_go_log and bool(snapshots) and leader.storage.log.last_index <= 2 * snapshots[0].index
 
     def _health(self, now: float, group: frozenset[str], leader: Raft | None) -> frozenset[Hashable]:
         if self._voters and self.lost_disks >= self._voters:

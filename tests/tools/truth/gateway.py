@@ -27,7 +27,6 @@ START_NS: Final = 1_800_000_000 * NS
 STATUS_PERIOD_S: Final = 5.0
 LATENCY_PERIOD_S: Final = 1.0
 UPTIME_PERIOD_S: Final = 10.0
-_MAX_HISTORY: Final = 100
 _LIMITS: Final = Limits()
 
 Handler = Callable[[], None]
@@ -188,7 +187,7 @@ class Gateway:
             case RestCall.UPTIME:
                 body = admin.uptime(node)
             case RestCall.UPTIME_HISTORY:
-                body = admin.uptime_history(node, _MAX_HISTORY, _MAX_HISTORY)
+                body = admin.uptime_history(node)
             case RestCall.SNAPSHOT:
                 body = admin.snapshot(node)
             case RestCall.METRICS:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final
 
-from helios_gateway.simulation.engine.history import RoundTrips, RunHistory, SnapshotTracker
+from helios_gateway.simulation.engine.history import RoundTrips, RunHistory
 from helios_gateway.simulation.engine.network import EventQueue, Network
 from helios_gateway.simulation.engine.raft import Raft
 from helios_gateway.simulation.engine.raft_interface import (
@@ -31,6 +31,7 @@ from helios_gateway.simulation.engine.reports import (
     PeerChanged,
     PeerView,
     SimulationEvent,
+    SnapshotRecord,
     SnapshotTaken,
     Started,
     StateChanged,
@@ -80,7 +81,7 @@ class SimulatedNode:
         self.is_frozen = False
         self.disk_delay_s = 0.0
         self.uptime = RunHistory()
-        self.snapshots = SnapshotTracker(settings.snapshot_threshold)
+        self.snapshots: deque[SnapshotRecord] = deque(maxlen=100)
         self.metrics: dict[str, MetricView] = {}
         self._add_event = add_event
         self._on_committed = on_committed
@@ -104,15 +105,13 @@ class SimulatedNode:
         self.metrics = {}
         self.raft = self._raft_class(self.id, self.storage, self, self._settings, self._rng, now)
         self.uptime.started(now, self.storage.term)
-        if self.storage.snapshot.index:
-            self.snapshots.restored(self.storage.snapshot, now)
         self._add_event(Started(now, self.id))
         self.update_timer()
 
     def stop(self, reason: str) -> None:
         """Stop the process, which must be running. `reason` is that of `Stopped`."""
         now = self._event_queue.now
-        self.uptime.stopped(now, self.storage.term, self.raft.leader if self.raft else "", reason)
+        self.uptime.stopped(now, self.storage.term, reason)
         self.raft = None
         self.is_frozen = False
         self._backlog.clear()
@@ -135,7 +134,7 @@ class SimulatedNode:
         """Delete everything that a stopped node has stored. It still knows the members, from its configuration."""
         self.storage = Storage(self.storage.configurations[-1][1])
         self.uptime = RunHistory()
-        self.snapshots = SnapshotTracker(self._settings.snapshot_threshold)
+        self.snapshots.clear()
 
     @property
     def is_responding(self) -> bool:
@@ -226,8 +225,8 @@ class SimulatedNode:
             leader=raft.leader if raft else "",
             peers=tuple(self._view_peer(peer) for peer in peers),
             latency=self._round_trips.to_record({peer: address_of(peer) for peer in peers}) if raft else {},
-            uptime=self.uptime.to_record(now),
-            snapshots=self.snapshots.to_record(),
+            uptime=self.uptime.to_record(),
+            snapshots=tuple(self.snapshots),
             metrics=self.metrics,
         )
 
@@ -260,7 +259,7 @@ class SimulatedNode:
     def role_changed(self, old: RaftState, new: RaftState) -> None:
         """Record and report the new role."""
         now, term = self._event_queue.now, self.storage.term
-        self.uptime.role_changed(now, new, term, self.raft.leader if self.raft else "")
+        self.uptime.role_changed(now, old, new, term)
         self._add_event(StateChanged(now, self.id, str(old), str(new), term))
 
     def configuration_changed(self, old: Configuration, new: Configuration) -> None:
@@ -284,9 +283,10 @@ class SimulatedNode:
         duration_s = SNAPSHOT_SETUP_S + self.disk_delay_s + snapshot.size_bytes / self._disk_bytes_per_s
         self._event_queue.schedule(now + duration_s, self._on_snapshot_written, (self.raft, snapshot))
 
-    def snapshot_installed(self, snapshot: RaftSnapshot, sender: str, entries_compacted: int) -> None:
+    def snapshot_installed(self, snapshot: RaftSnapshot) -> None:
         """Record the snapshot."""
-        self.snapshots.received(snapshot, sender, self._event_queue.now, entries_compacted)
+        now = self._event_queue.now
+        self.snapshots.append(SnapshotRecord(snapshot.index, snapshot.term, snapshot.size_bytes, now, None))
 
     def _on_snapshot_written(self, started: tuple[Raft | None, RaftSnapshot]) -> None:
         if self.is_frozen:
@@ -294,13 +294,8 @@ class SimulatedNode:
             return
         raft, snapshot = started
         now = self._event_queue.now
-        if raft is None or raft is not self.raft:
-            self.snapshots.failed(snapshot, now, "the process stopped while the snapshot was being written")
-            return
-        entries_compacted = raft.finish_snapshot()
-        if entries_compacted < 0:
-            self.snapshots.failed(snapshot, now, "replaced by a newer snapshot from the leader")
-            return
+        if raft is None or raft is not self.raft or not raft.finish_snapshot():
+            return  # the process has stopped meanwhile, or the leader has sent a newer snapshot
         duration_ms = (now - self._snapshot_started_s) * 1e3
-        self.snapshots.created(snapshot, now, duration_ms, entries_compacted)
+        self.snapshots.append(SnapshotRecord(snapshot.index, snapshot.term, snapshot.size_bytes, now, duration_ms))
         self._add_event(SnapshotTaken(now, self.id, snapshot.index, snapshot.term, snapshot.size_bytes, duration_ms))

@@ -223,15 +223,13 @@ class Raft:
         self._environment.snapshot_started(self._pending_snapshot)
         return True
 
-    def finish_snapshot(self) -> int:
-        """Save the snapshot that is now on disk, compact the log, and return how many entries were deleted.
-
-        Return -1 if the leader has sent a newer snapshot in the meantime.
-        """
+    def finish_snapshot(self) -> bool:
+        """Save the written snapshot, and compact the log. Return False if the leader has sent a newer snapshot."""
         snapshot, self._pending_snapshot = self._pending_snapshot, None
         if snapshot is None or snapshot.index <= self.storage.snapshot.index:
-            return -1
-        return self.storage.save_snapshot(snapshot, self._settings.trailing_entries)
+            return False
+        self.storage.save_snapshot(snapshot, self._settings.trailing_entries)
+        return True
 
     # Roles
 
@@ -566,10 +564,10 @@ class Raft:
         if request.term >= storage.term:
             self._on_leader_contact(request.term, request.sender, now)
             if snapshot.index > self.commit_index:
-                entries_compacted = storage.install_snapshot(snapshot)
+                storage.install_snapshot(snapshot)
                 self.machine = StateMachine(snapshot)
                 self.commit_index = self.last_applied = snapshot.index
-                self._environment.snapshot_installed(snapshot, request.sender, entries_compacted)
+                self._environment.snapshot_installed(snapshot)
                 self._update_configuration()
         self._environment.send(
             SnapshotReply(self.id, request.sender, storage.term, request.request_id, self.commit_index)

@@ -81,13 +81,11 @@ class RaftLog:
         self.last_index = index - 1
         self.last_term = self.term_at(self.last_index)
 
-    def compact(self, index: int) -> int:
-        """Delete the entries up to `index`, and return how many that were."""
-        compacted = index - self.base_index
+    def compact(self, index: int) -> None:
+        """Delete the entries up to `index`."""
         self.base_term = self.term_at(index)
-        del self.entries[:compacted]
+        del self.entries[: index - self.base_index]
         self.base_index = index
-        return compacted
 
     def reset(self, index: int, term: int) -> None:
         """Delete all entries, and continue after the entry with this index and term."""
@@ -136,8 +134,8 @@ class Storage:
         """Return the configuration that was in use at `index`."""
         return next(configuration for at, configuration in reversed(self.configurations) if at <= index)
 
-    def save_snapshot(self, snapshot: RaftSnapshot, trailing_entries: int) -> int:
-        """Save a snapshot of this server, compact the log, and return how many entries were deleted.
+    def save_snapshot(self, snapshot: RaftSnapshot, trailing_entries: int) -> None:
+        """Save a snapshot of this server, and compact the log.
 
         The last `trailing_entries` before the snapshot stay, so that a follower slightly behind needs no snapshot.
         """
@@ -145,19 +143,19 @@ class Storage:
         while len(self.configurations) > 1 and self.configurations[1][0] <= snapshot.index:
             self.configurations.pop(0)
         index = snapshot.index - trailing_entries
-        return self.log.compact(index) if index > self.log.base_index else 0
+        if index > self.log.base_index:
+            self.log.compact(index)
 
-    def install_snapshot(self, snapshot: RaftSnapshot) -> int:
-        """Save a newer snapshot from the leader, and return how many entries it replaced (figure 13, rules 5 to 8)."""
+    def install_snapshot(self, snapshot: RaftSnapshot) -> None:
+        """Save a newer snapshot from the leader (figure 13, rules 5 to 8)."""
         log, index = self.log, snapshot.index
         self.snapshot = snapshot
         if index <= log.last_index and log.term_at(index) == snapshot.term:
             self.configurations = [(index, snapshot.configuration), *(c for c in self.configurations if c[0] > index)]
-            return log.compact(index)
-        self.configurations = [(index, snapshot.configuration)]
-        deleted = len(log.entries)
-        log.reset(index, snapshot.term)
-        return deleted
+            log.compact(index)
+        else:
+            self.configurations = [(index, snapshot.configuration)]
+            log.reset(index, snapshot.term)
 
 
 class StateMachine:
@@ -312,5 +310,5 @@ class NodeEnvironment(Protocol):
     def snapshot_started(self, snapshot: RaftSnapshot) -> None:
         """Write a snapshot to disk, then call `Raft.finish_snapshot`."""
 
-    def snapshot_installed(self, snapshot: RaftSnapshot, sender: str, entries_compacted: int) -> None:
+    def snapshot_installed(self, snapshot: RaftSnapshot) -> None:
         """Handle a snapshot that the server has installed from its leader."""

@@ -7,19 +7,12 @@ from msgspec import Struct
 
 
 class MetricView(Struct, frozen=True):
-    """A custom metric: a counter, a gauge or a histogram, whose value is its number of observations.
-
-    observations: the last thousand, in the unit of the metric
-    """
+    """A custom metric: a counter, a gauge or a histogram, whose value is its number of observations."""
 
     type: str
     help: str
     value: float
     labels: dict[str, str] | None
-    buckets: tuple[float, ...] | None
-    created_s: float
-    updated_s: float
-    observations: tuple[float, ...] = ()
 
 
 class StateChanged(Struct, frozen=True):
@@ -82,8 +75,8 @@ SimulationEvent = StateChanged | PeerChanged | SnapshotTaken | MetricsChanged | 
 class RpcRecord(Struct, frozen=True):
     """Round-trip times of one type of RPC; all values are 0 if `count` is 0.
 
-    Minimum, maximum and average cover all round trips. Percentiles and standard deviation cover `recent_ms`, the last
-    hundred, oldest first. Errors are requests without a reply in time.
+    Minimum, maximum and average cover all round trips. Percentiles cover `recent_ms`, the last hundred, oldest first.
+    Errors are requests without a reply in time.
     """
 
     count: int
@@ -94,9 +87,7 @@ class RpcRecord(Struct, frozen=True):
     p50_ms: float
     p90_ms: float
     p99_ms: float
-    std_dev_ms: float
     error_count: int
-    last_error_at_s: float | None
     recent_ms: tuple[float, ...] = ()
 
 
@@ -129,104 +120,37 @@ class PeerView(Struct, frozen=True):
 
 
 class SessionRecord(Struct, frozen=True):
-    """One run of the process. `end_s` is None while it runs; `elections` counts those that it won."""
+    """One run of the process. `end_s` is None while it runs; `end_reason` is that of `Stopped`."""
 
     start_s: float
-    end_s: float | None
-    end_reason: str | None
-    leader_s: float
-    follower_s: float
-    candidate_s: float
-    elections: int
+    end_s: float | None = None
+    end_reason: str | None = None
 
 
 class SimulatedUptimeEvent(Struct, frozen=True):
-    """An event in the life of the process.
-
-    type:       start, stop, restart, crash, election (won) or demote
-    duration_s: how long the previous role, run or downtime lasted
-    """
+    """An event in the life of the process: `type` is start, stop, restart, crash, election (won) or demote."""
 
     at_s: float
     type: str
-    state: str
     term: int
-    leader_id: str
     reason: str
-    duration_s: float | None
 
 
 class UptimeRecord(Struct, frozen=True):
-    """The last thousand runs of the process and the last thousand events, oldest first.
+    """The last thousand runs of the process and the last hundred events, oldest first."""
 
-    session_started_s: None while the process is stopped
-    """
-
-    session_started_s: float | None
     sessions: tuple[SessionRecord, ...]
     events: tuple[SimulatedUptimeEvent, ...]
-    first_tracked_s: float
 
 
-class SimulatedSnapshotEvent(Struct, frozen=True):
-    """An event of type created, received, restored or error. `from_peer` is the leader that sent the snapshot."""
-
-    at_s: float
-    type: str
-    index: int
-    term: int
-    size_bytes: int
-    duration_ms: float
-    is_success: bool
-    error_message: str
-    from_peer: str
-    entries_compacted: int
-
-
-class SimulatedSnapshotMeta(Struct, frozen=True):
-    """A snapshot that the node wrote or received."""
+class SnapshotRecord(Struct, frozen=True):
+    """A snapshot of a node. `creation_ms` is how long it took to write; None if the leader sent it."""
 
     index: int
     term: int
     size_bytes: int
     created_s: float
-    creation_ms: float
-    entries_compacted: int
-    peers: tuple[str, ...]
-    is_received: bool
-    last_restored_s: float | None
-
-    @property
-    def id(self) -> str:
-        """The snapshot's name, in the format of the Go gateway."""
-        return f"{self.term}-{self.index}"
-
-
-class SnapshotRecord(Struct, frozen=True):
-    """The snapshots of a node since it first started.
-
-    snapshots: the last hundred, oldest first
-    events:    the last thousand, oldest first
-    threshold: number of applied entries after which the next snapshot is due
-    tracked:   number of snapshots created or received
-    """
-
-    latest: SimulatedSnapshotMeta | None
-    snapshots: tuple[SimulatedSnapshotMeta, ...]
-    events: tuple[SimulatedSnapshotEvent, ...]
-    threshold: int
-    tracked: int
-    created: int
-    received: int
-    restores: int
-    failed_creations: int
-    bytes_written: int
-    entries_compacted: int
-    total_size_bytes: int
-    largest_size_bytes: int
-    total_creation_ms: float
-    max_creation_ms: float
-    last_creation_ms: float
+    creation_ms: float | None
 
 
 class NodeView(Struct, frozen=True):
@@ -237,6 +161,7 @@ class NodeView(Struct, frozen=True):
     leader:  the leader that the node knows, or ""
     peers:   the other members of its configuration, sorted
     latency: by peer, sorted; only peers to which it has sent a request since it started
+    snapshots: the last hundred, oldest first
     """
 
     id: str
@@ -252,5 +177,5 @@ class NodeView(Struct, frozen=True):
     peers: tuple[PeerView, ...]
     latency: dict[str, PeerRecord]
     uptime: UptimeRecord
-    snapshots: SnapshotRecord
+    snapshots: tuple[SnapshotRecord, ...]
     metrics: dict[str, MetricView]

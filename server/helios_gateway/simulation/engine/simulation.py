@@ -5,7 +5,6 @@ It is deterministic: the same seed and the same calls give exactly the same even
 
 import math
 import random
-from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -23,7 +22,6 @@ MAX_NODES: Final = 9
 """The maximum at the start. More nodes can be added later."""
 START_TIMEOUT_S: Final = 600.0
 
-HISTOGRAM_BUCKETS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0)
 KEY_COUNT: Final = 2000
 MEAN_SESSIONS: Final = 26
 THINK_TIME_S: Final = 1.0
@@ -123,9 +121,7 @@ class Clients:
         self._last_request_id = 0
         self._sessions = self._target_sessions = 0
         self._requests = self._errors = 0
-        self._durations_s: deque[float] = deque(maxlen=1000)
         self._pending: dict[int, tuple[float, int]] = {}  # the time of each request, and its session
-        self._created_s = self._event_queue.now
         self._period_s = rng.uniform(40.0, 70.0)
         self._phase = rng.uniform(0.0, math.tau)
         cluster.on_committed = self._on_committed
@@ -167,14 +163,12 @@ class Clients:
         self._pending[request_id] = (self._event_queue.now, session)
 
     def _on_committed(self, entries: list[LogEntry]) -> None:
-        now = self._event_queue.now
         for entry in entries:
             command = entry.command
             if isinstance(command, Put):
                 pending = self._pending.pop(command.id, None)
                 if pending is not None:
                     self._requests += 1
-                    self._durations_s.append(now - pending[0])
                     self._schedule_request(pending[1])
 
     def _report_metrics(self, _: int) -> None:
@@ -194,24 +188,13 @@ class Clients:
         self._event_queue.schedule(now + METRICS_INTERVAL_S, self._report_metrics, 0)
 
     def _metrics(self) -> dict[str, MetricView]:
-        created_s, now = self._created_s, self._event_queue.now
+        put = {"op": "put"}
         return {
-            "request_count": MetricView(
-                "counter", "Completed requests", self._requests, {"op": "put"}, None, created_s, now
-            ),
-            "request_errors": MetricView(
-                "counter", "Requests that timed out", self._errors, {"op": "put"}, None, created_s, now
-            ),
-            "active_sessions": MetricView("gauge", "Open client sessions", self._sessions, None, None, created_s, now),
+            "request_count": MetricView("counter", "Completed requests", self._requests, put),
+            "request_errors": MetricView("counter", "Requests that timed out", self._errors, put),
+            "active_sessions": MetricView("gauge", "Open client sessions", self._sessions, None),
             "request_duration_seconds": MetricView(
-                "histogram",
-                "Time from a request to its response",
-                self._requests,
-                {"op": "put"},
-                HISTOGRAM_BUCKETS_S,
-                created_s,
-                now,
-                tuple(self._durations_s),
+                "histogram", "Time from a request to its response", self._requests, put
             ),
         }
 

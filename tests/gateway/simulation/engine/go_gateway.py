@@ -23,9 +23,9 @@ def as_go_gateway(view: NodeView) -> NodeView:
         leader=view.id if is_leader else "",
         latency={peer: _without_timeouts(record) for peer, record in view.latency.items()},
     )
-    if not view.snapshots.snapshots:
+    if not view.snapshots:
         return view
-    base = view.snapshots.snapshots[0].index
+    base = view.snapshots[0].index
     last_log = max(0, view.last_log_index - base)
     commit_index = max(base, min(last_log, view.commit_index - base))
     return replace(

@@ -44,7 +44,7 @@ def test_frozen_leader_is_replaced_and_follows_once_thawed() -> None:
     simulation.advance(1.0)
     thawed = simulation.view(leader)
     assert (thawed.role, thawed.leader) == ("Follower", successor)
-    assert thawed.uptime.session_started_s == before.uptime.session_started_s
+    assert thawed.uptime.sessions == before.uptime.sessions
     assert thawed.commit_index > before.commit_index
 
 
@@ -162,7 +162,7 @@ def test_log_index_of_a_go_gateway_restarts_after_a_snapshot() -> None:
     simulation.apply(TakeSnapshot(leader))
     simulation.advance(3.0)
     view = simulation.view(leader)
-    snapshot = view.snapshots.snapshots[0]
+    snapshot = view.snapshots[0]
     reported = as_go_gateway(view)
     assert reported.last_log_index == view.last_log_index - snapshot.index < reported.commit_index
     assert reported.commit_index == reported.last_applied == snapshot.index

@@ -50,11 +50,12 @@ def test_truncating_the_log_removes_its_configurations() -> None:
 
 def test_log_compaction_leaves_trailing_entries() -> None:
     storage = ten_entries()
-    assert storage.save_snapshot(snapshot(7, 4, TWO), trailing_entries=2) == 5
+    storage.save_snapshot(snapshot(7, 4, TWO), trailing_entries=2)
     assert (storage.log.base_index, storage.log.base_term, len(storage.log.entries)) == (5, 3, 5)
     assert storage.log.entries[0].command == Put(6, 6, 10)
     assert configuration_indices(storage) == [7]
-    assert storage.save_snapshot(snapshot(7, 4, TWO), trailing_entries=7) == 0
+    storage.save_snapshot(snapshot(7, 4, TWO), trailing_entries=7)
+    assert storage.log.base_index == 5
 
 
 def test_configuration_after_a_snapshot_is_kept() -> None:
@@ -66,7 +67,7 @@ def test_configuration_after_a_snapshot_is_kept() -> None:
 def test_installed_snapshot_keeps_later_entries_if_the_log_matches() -> None:
     for index, left, configurations in ((4, 6, [4, 7]), (7, 3, [7]), (10, 0, [10])):
         storage = ten_entries()
-        assert storage.install_snapshot(snapshot(index, (index + 1) // 2)) == index
+        storage.install_snapshot(snapshot(index, (index + 1) // 2))
         assert (storage.log.base_index, len(storage.log.entries), storage.log.last_index) == (index, left, 10)
         assert configuration_indices(storage) == configurations
 
@@ -74,7 +75,7 @@ def test_installed_snapshot_keeps_later_entries_if_the_log_matches() -> None:
 def test_installed_snapshot_replaces_a_log_that_does_not_match() -> None:
     for index, term in ((4, 9), (11, 5)):
         storage = ten_entries()
-        assert storage.install_snapshot(snapshot(index, term)) == 10
+        storage.install_snapshot(snapshot(index, term))
         log = storage.log
         assert (log.base_index, log.base_term, log.last_index, log.last_term) == (index, term, index, term)
         assert (log.entries, storage.configurations) == ([], [(index, FOUR)])

@@ -359,7 +359,7 @@ def test_installed_snapshot_replaces_uncommitted_entries_and_an_older_one_is_ign
     raft = server.raft
     assert (raft.commit_index, raft.last_applied, raft.machine.values) == (5, 5, values)
     assert raft.configuration.voters == ("a", "b")
-    assert ("snapshot_installed", sent, "b", 3) in server.environment.calls
+    assert ("snapshot_installed", sent) in server.environment.calls
     call_count = len(server.environment.calls)
     for index in (4, 5):
         known = RaftSnapshot(index, 4, THREE, {}, 0)
@@ -373,12 +373,13 @@ def test_installed_snapshot_replaces_uncommitted_entries_and_an_older_one_is_ign
 def test_snapshot_has_the_state_at_its_start_and_only_one_is_written_at_a_time() -> None:
     server = SingleServer(1, 1, 1)
     assert not server.raft.start_snapshot()
-    assert server.raft.finish_snapshot() == -1
+    assert not server.raft.finish_snapshot()
     server.receive(append((3, 1), commit=2))
     assert server.raft.start_snapshot()
     assert not server.raft.start_snapshot()
     server.receive(append((3, 1), commit=3))
-    assert server.raft.finish_snapshot() == 0  # the trailing entries stay in the log
+    assert server.raft.finish_snapshot()
+    assert server.raft.storage.log.base_index == 0  # the trailing entries stay in the log
     taken = server.raft.storage.snapshot
     assert (taken.index, taken.term, sorted(taken.values), taken.size_bytes) == (2, 1, [1, 2], 2)
     assert server.raft.start_snapshot()

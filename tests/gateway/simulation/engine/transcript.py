@@ -165,7 +165,8 @@ class _Player:
             return f"{node} is stopped"
         peers = " ".join(peer.id for peer in view.peers) or "no peers"
         follows = f" of {view.leader}" if view.leader not in ("", node) else ""
-        snapshots = f", {view.snapshots.received} snapshot received" if view.snapshots.received else ""
+        received = sum(snapshot.creation_ms is None for snapshot in view.snapshots)
+        snapshots = f", {received} snapshot received" if received else ""
         return (
             f"{node} {view.role}{follows}, term {view.term}, committed {view.commit_index} of {view.last_log_index}, "
             f"with {peers}{snapshots}"
