@@ -75,7 +75,6 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
             yield path
         except CommandError as error:
             # The temporary file is gone when the user reads this.
-            sentence = str(error).replace(f"{path} has", "The logs have")
-            raise CommandError(error.code, sentence.replace(str(path), shlex.join(map(str, logs)))) from None
+            raise CommandError(error.code, str(error).replace(str(path), shlex.join(map(str, logs)))) from None
         finally:
             given_logs.reset(token)

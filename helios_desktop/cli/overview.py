@@ -26,7 +26,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
 
     There is a new paragraph if the headline, the verdict on writes, a member or an incident changes.
     """
-    incidents = deque[str](maxlen=MAX_INCIDENTS)
+    incidents = deque[tuple[str, str]](maxlen=MAX_INCIDENTS)
     _add_incidents(incidents, monitor.log.events(0))
 
     def make_listener(output: Output) -> Listener:
@@ -40,7 +40,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
             state = monitor.state
             health = state.health
             blind_spot = [f"  {escaped(health.blind_spot)}", ""] if health.blind_spot else []
-            rows = [*_members(health, state), *blind_spot, *incidents]
+            rows = [*_members(health, state), *blind_spot, *map(" ".join, incidents)]
             # Without the detail, whose durations change each second. A pause of the clients is no change either.
             causes = [one.cause for one in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
@@ -57,13 +57,13 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
     return await print_live(monitor, make_listener, for_s, out=out, err=err)
 
 
-def _add_incidents(lines: deque[str], events: Iterable[Event]) -> None:
-    """Add their lines, except for a change that the last line shows already, or that the line of the end will."""
+def _add_incidents(lines: deque[tuple[str, str]], events: Iterable[Event]) -> None:
+    """Add the start and the text of each line, except for a change that the last line or the line of the end shows."""
     for event in events:
         if isinstance(event.body, Incident):
             text = escaped_line(summary(event))
-            if event.type != "incident_changed" or not (event.body.back_ns or (lines and lines[-1].endswith(text))):
-                lines.append(f"{line_start(event.at_ns, event.severity, None, is_coloured=False)} {text}")
+            if event.type != "incident_changed" or not (event.body.back_ns or (lines and lines[-1][1] == text)):
+                lines.append((line_start(event.at_ns, event.severity, None, is_coloured=False), text))
 
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:

@@ -52,7 +52,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
     if begin_ns >= end_ns or begin_ns > last_ns or end_ns <= first_ns:
         command = f"helios-desktop info {shlex.quote(str(path))}"
         raise CommandError(
-            ExitCode.FAILURE, f"{path} has no data in this time range. “{command}” shows what it contains."
+            ExitCode.FAILURE, f"There is no data in this time range in {path}. “{command}” shows the times."
         )
     return Within(since_ns, until_ns)
 

@@ -148,7 +148,7 @@ def _members_text(summary: RangeSummary) -> str:
     reporting = {one.node for session in summary.sessions for one in session.end.observers.values()}
     # A quiet log does not prove that its member took part.
     verdict = "The logs do not show {} down or cut off." if summary.end.has_hindsight else "{} took part throughout."
-    names = members_text(steady).replace(" and ", " or " if summary.end.has_hindsight else " and ")
+    names = members_text(steady, "or" if summary.end.has_hindsight else "and")
     sentences = [verdict.format(names)] if steady else []
     if partly:
         longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))

@@ -57,17 +57,18 @@ def as_sentence(phrase: str, name: str = "") -> str:
     return (phrase if name and phrase.startswith(name) else phrase[:1].upper() + phrase[1:]) + "."
 
 
-def names_text(names: Sequence[str]) -> str:
+def names_text(names: Sequence[str], conjunction: str = "and") -> str:
     """Return names like `node1`, `node1 and node2` or `node1, node2 and node3`."""
     if len(names) < 2:
         return "".join(names)
-    return f"{', '.join(names[:-1])} and {names[-1]}"
+    return f"{', '.join(names[:-1])} {conjunction} {names[-1]}"
 
 
-def members_text(names: Sequence[str]) -> str:
+def members_text(names: Sequence[str], conjunction: str = "and") -> str:
     """Return the names of members, or of the first ones if there are too many for a sentence."""
     return names_text(
-        names if len(names) <= _MAX_NAMES else [*names[: _MAX_NAMES - 1], f"{len(names) - _MAX_NAMES + 1} more"]
+        names if len(names) <= _MAX_NAMES else [*names[: _MAX_NAMES - 1], f"{len(names) - _MAX_NAMES + 1} more"],
+        conjunction,
     )
 
 

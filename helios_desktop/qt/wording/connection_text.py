@@ -9,6 +9,7 @@ from msgspec import Struct
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down, missing_status_cause
 from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.journal.files import recovery_advice
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
