@@ -23,7 +23,6 @@ from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
 
 COMMANDS: Final = {
-    "changes": "Show what changed between two points in time.",
     "check": "Test the connection to a cluster.",
     "doctor": "Check this machine.",
     "export": "Export events to a file.",

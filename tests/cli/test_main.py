@@ -17,7 +17,6 @@ import pytest
 
 from helios_desktop.cli import main
 from helios_desktop.cli.commands import export
-from helios_desktop.cli.commands.changes import ChangesOptions
 from helios_desktop.cli.commands.check import CheckCommandOptions
 from helios_desktop.cli.commands.export import ExportOptions
 from helios_desktop.cli.commands.fetch import FetchOptions
@@ -174,7 +173,6 @@ def test_source_can_be_a_recording_or_logs(started: Callable[[str], desktop.Star
         ("check prod-eu --watch 2.5 --json", "check_all", CheckCommandOptions(2.5, as_json=True)),
         ("check --demo --compare-data", "check_all", CheckCommandOptions(6.0, compares_data=True)),
         ("info a --json --check", "info", InfoOptions(as_json=True, checks_integrity=True)),
-        (f"changes {PART} --json --utc", "changes", ChangesOptions(as_json=True, zone=UTC, bounds=BOUNDS)),
         (f"trim {PART} --out b", "trim", TrimOptions(A, B, BOUNDS)),
         ("trim a.helios --last 1h --out b", "trim", TrimOptions(A, B, TimeRange(BeforeEnd(3600 * NS)))),
         ("trim a.helios --recover --force --out b", "recover", TrimOptions(A, B, overwrites=True)),
@@ -264,11 +262,9 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "check helios://ada:hunter2@gw:8443",
         "--user ada helios://gw:8443",
         "--screenshot a.png helios://gw:8443",
-        "changes a",
         "export a.helios --out --utc",
         "tail a.helios --type --json",
         "--demo --screenshot --random-faults",
-        "changes --since -3m",
     ],
 )
 def test_usage_errors(line: str, capsys: pytest.CaptureFixture[str]) -> None:

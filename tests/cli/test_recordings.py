@@ -12,7 +12,6 @@ from typing import Any
 
 import pytest
 
-from helios_desktop.cli.commands.changes import ChangesOptions, changes
 from helios_desktop.cli.commands.export import ExportOptions, export
 from helios_desktop.cli.commands.info import InfoOptions, info
 from helios_desktop.cli.commands.report import report
@@ -243,7 +242,7 @@ async def test_signal_cancels_a_job(err: OutputStream) -> None:
     assert err.getvalue() == ""
 
 
-@pytest.mark.parametrize("command", ["info", "tail", "export", "report", "changes", "trim"])
+@pytest.mark.parametrize("command", ["info", "tail", "export", "report", "trim"])
 async def test_ctrl_c_interrupts_a_long_query(
     recorded: tuple[Path, list[Event]],
     tmp_path: Path,
@@ -268,7 +267,6 @@ async def test_ctrl_c_interrupts_a_long_query(
         "tail": lambda: show(path, out, err),
         "export": lambda: export(path, ExportOptions(made), Format.EVENTS, now_ns=lambda: 0, err=err),
         "report": lambda: report(path, ExportOptions(made), err=err),
-        "changes": lambda: changes(path, ChangesOptions(), out=out, err=err),
         "trim": lambda: trim(TrimOptions(path, made), now_ns=0, err=err),
     }
     try:

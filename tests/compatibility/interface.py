@@ -27,7 +27,6 @@ _JSON_TYPES: Final = {type(None): NULL, bool: "boolean", int: "number", float: "
 _READERS: Final = (
     ("info", "--json"),
     ("incidents", "--json"),
-    ("changes", "--json", "--since", "-1h"),
     ("tail", "--json", "--periodic"),
 )
 

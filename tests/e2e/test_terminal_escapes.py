@@ -100,7 +100,6 @@ def test_commands_write_no_control_characters_from_clusters(shell: Shell, hostil
         (("tail", path, "--json", "--periodic"), 0),
         (("tail", path, "--type", HOSTILE), 0),
         (("info", path), 0),
-        (("changes", path, "--since", "-1s"), 0),
         (("export", path, "--format", "csv", "--out", f"{path}.csv"), 0),
         (("info", f"{path}.missing"), 1),
         (("tail", path, "--since", HOSTILE), 2),

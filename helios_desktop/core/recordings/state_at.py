@@ -1,17 +1,15 @@
-"""Returns the state of a cluster at any time of a recording, the context of an event, and the difference of two times.
+"""Returns the state of a cluster at any time of a recording, and the events that are related to an event.
 
 The state is that of the nearest checkpoint before that time, with the observations since then folded into it.
 """
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import tzinfo
 from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
-from helios_desktop.core.cluster.diff import Difference, FactChange, FactKind, difference
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.history.event_log import (
@@ -26,33 +24,10 @@ from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader, RunRow
-from helios_desktop.core.journal.search import Search, first_led_ns, latest_events
-from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
-from helios_desktop.core.recordings.time_arguments import BeforeEnd, Instant, resolve
+from helios_desktop.core.journal.search import Search
 
 SAMPLED_CHECKPOINTS: Final = 200
 """The checkpoints from which the graphs are restored: more than a day of a typical cluster."""
-NOW: Final = BeforeEnd(0)
-"""The time that is shown."""
-_EVENT_TYPES: Final = {
-    FactKind.INCIDENT: INCIDENT_TYPES,
-    FactKind.LEADER: frozenset({"leader_change", "leader_lost"}),
-    FactKind.ROLE: frozenset({"state_change", "node_unreachable", "node_reachable"}),
-    FactKind.MEMBER: frozenset({"peer_change"}),
-    FactKind.RESTART: frozenset({"node_restarted"}),
-    FactKind.CRASHES: frozenset({"node_crashed"}),
-    FactKind.TERM: frozenset({"term_change"}),
-    FactKind.LATENCY: frozenset({"latency"}),
-    FactKind.CONNECTION: frozenset({"connection", "connection_lost", "connection_rejected"}),
-    FactKind.SNAPSHOT: frozenset({"snapshot"}),
-    FactKind.METRIC: frozenset({"custom_metrics"}),
-}
-"""The events that report a change of a fact. For all other facts it is a status."""
-_STATUS: Final = frozenset({"status", "status_update"})
-_HAS_NODE: Final = frozenset(FactKind) - {FactKind.INCIDENT, FactKind.LATENCY}
-"""The event names the node. The exceptions are reported by the leader, or can be about the whole cluster."""
 
 
 class EmptyError(Exception):
@@ -174,96 +149,15 @@ def _restore_series(reader: JournalReader, checkpoint: CheckpointRow) -> SeriesS
         return SeriesStore()
 
 
-# The context of an event
+# Related events
 
 
-@dataclass(frozen=True)
-class EventContext:
-    """What surrounds an event.
-
-    changed:    all that the event's observation changed in the state
-    neighbours: the notable events before and after it
-    """
-
-    changed: Difference
-    neighbours: tuple[RelatedEvent, ...]
-
-
-def event_context(reader: JournalReader, number: int) -> EventContext | None:
-    """Return the context of an event; None if it is not stored. Raises as `JournalReader` does. Takes about 0.1 s."""
-    row = reader.rows((number,)).get(number)
-    event = None if row is None else reader.event(number)
-    if row is None or event is None:
+def read_related_events(reader: JournalReader, number: int) -> tuple[RelatedEvent, ...] | None:
+    """Return the notable events before and after an event; None if it is not stored. Raises as `JournalReader` does."""
+    event = reader.event(number)
+    if event is None:
         return None
-    before = state_at(reader, run_of(reader.runs(), row.seq), row.seq - 1)
-    after, _events = fold(before, event.observation)
-    return EventContext(difference(before, after), most_related(event, _nearby_events(reader, number, event)))
-
-
-def _nearby_events(reader: JournalReader, number: int, event: Event) -> list[tuple[int, Event]]:
-    nearby = replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS)
-    search = Search(reader, nearby)
+    search = Search(reader, replace(NOTABLE, since_ns=event.at_ns - AROUND_NS, until_ns=event.at_ns + AROUND_NS))
     pages = search.older(number, MAX_EXAMINED), search.newer(number + 1, MAX_EXAMINED)
     numbers = [other for page in pages for other in page.numbers.tolist()]
-    return [(other, found) for other in numbers if (found := reader.event(other)) is not None]
-
-
-# The difference of two times
-
-
-@dataclass(frozen=True)
-class Comparison:
-    """The difference of the states at two times.
-
-    first_ns, last_ns: the requested times; `now_ns` of the states can differ
-    """
-
-    first_ns: int
-    last_ns: int
-    before: ClusterState
-    after: ClusterState
-    difference: Difference
-
-
-def compare(
-    reader: JournalReader, instants: tuple[Instant, Instant], now_ns: int, state: ClusterState, zone: tzinfo | None
-) -> Comparison:
-    """Compare the states at two times, the earlier one first. Takes some tenths of a second.
-
-    Raises `InstantError`, `EmptyError` and `sqlite3.Error`.
-
-    now_ns: the time that is shown, from which `BeforeEnd` counts back
-    state:  the state at `now_ns`
-    """
-    span_ns = reader.span_ns()
-    if span_ns is None:
-        raise EmptyError
-    first_ns, last_ns = sorted(
-        now_ns - instant.span_ns
-        if isinstance(instant, BeforeEnd)
-        else resolve(instant, span_ns[0], max(now_ns, *span_ns), zone)
-        for instant in instants
-    )
-    before, after = (
-        state if at_ns == now_ns else state_then(reader, known_ns(reader, at_ns, span_ns[0]))
-        for at_ns in (first_ns, last_ns)
-    )
-    return Comparison(first_ns, last_ns, before, after, difference(before, after))
-
-
-def known_ns(reader: JournalReader, at_ns: int, begun_ns: int) -> int:
-    """Return `at_ns`, or the time of the first known leader if `at_ns` is before the start of the recording."""
-    return at_ns if at_ns >= begun_ns else first_led_ns(reader) or at_ns
-
-
-def reporting_event(reader: JournalReader, change: FactChange, found: Difference) -> int | None:
-    """Return the number of the last event between the two times that reported a change; None if there is none."""
-    key = change.key
-    reported = EventFilter(
-        types=_EVENT_TYPES.get(key.kind, _STATUS),
-        nodes=frozenset({key.node}) if key.node and key.kind in _HAS_NODE else None,
-        observers=frozenset({key.name}) if key.kind is FactKind.CONNECTION else None,
-        since_ns=found.since_ns,
-        until_ns=found.until_ns + 1,
-    )
-    return next(iter(latest_events(reader, reported, 1)), None)
+    return most_related(event, [(other, found) for other in numbers if (found := reader.event(other)) is not None])

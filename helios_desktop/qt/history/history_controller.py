@@ -1,4 +1,4 @@
-"""Connects the history bar with the controllers for replays, bookmarks, comparisons and saving."""
+"""Connects the history bar with the controllers for replays, bookmarks and saving."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -6,12 +6,10 @@ from pathlib import Path
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.model.event import Event
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history, needs_replay
-from helios_desktop.qt.history.comparison_controller import ComparisonController
 from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.history.notes_controller import NotesController
 from helios_desktop.qt.history.replay_controller import ReplayController
@@ -24,7 +22,7 @@ class HistoryController:
     """The window places `history`. `close` this when the window's tasks are closed.
 
     show:      is called with each replay that is to be shown; event_reached: with the event that it was moved to
-    selected:  returns the number of the selected event, `inspected` the event itself
+    selected:  returns the number of the selected event
     saved:     is called with each recording that the user saved
     """
 
@@ -39,7 +37,6 @@ class HistoryController:
         show: Callable[[Replay], None],
         event_reached: Callable[[int], None],
         selected: Callable[[], int | None],
-        inspected: Callable[[], Event | None],
         say: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
@@ -49,7 +46,6 @@ class HistoryController:
         self.replay_controller = ReplayController(host, window, tasks, show=show, event_reached=event_reached, say=say)
         self.notes_controller = NotesController(window, tasks, say=say, changed=self.history.reload, go=self.go_to_note)
         self.saving = SaveController(window, tasks, say, saved, view.file_written.emit)
-        self.comparison_controller = ComparisonController(window, tasks, view.theme, inspected)
         controls = self.history.controls
         controls.play_toggled.connect(self.replay_controller.toggle_play)
         controls.speed_chosen.connect(self.replay_controller.set_speed)
@@ -57,7 +53,6 @@ class HistoryController:
         self.history.seek_requested.connect(self.replay_controller.seek)
         view.appearance_changed.connect(self._apply_appearance)
         self._apply_appearance()
-        self.comparison_controller.instant_activated.connect(self.replay_controller.seek)
 
     @property
     def replay(self) -> Replay | None:
@@ -71,11 +66,9 @@ class HistoryController:
         self.history.show_source(live)
         self.notes_controller.set_source(source, live)
         self.saving.set_source(source, live)
-        self.comparison_controller.set_source(source, live)
 
     def _apply_appearance(self) -> None:
-        self.comparison_controller.set_theme(self._view.theme)
-        for part in (self.notes_controller, self.saving, self.comparison_controller):
+        for part in (self.notes_controller, self.saving):
             part.set_time_style(self._view.times)
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -128,16 +121,6 @@ class HistoryController:
                 MenuSection.EVENTS,
                 "Left",
                 needs=needs_replay,
-            ),
-            Action(
-                "changes.show",
-                "&What changed?…",
-                self.comparison_controller.show,
-                MenuSection.NOTES,
-                "Ctrl+E",
-                "Compare the cluster at two points in time",
-                needs=needs_history,
-                synonyms="diff difference",
             ),
             Action(
                 "notes.bookmark",

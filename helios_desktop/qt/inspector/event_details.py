@@ -1,4 +1,4 @@
-"""One event: what it means, what it changed, what else happened at that time, and the messages that show it."""
+"""One event: what it means, what else happened at that time, and the messages that show it."""
 
 import asyncio
 from collections.abc import Callable, Sequence
@@ -12,7 +12,6 @@ from PySide6.QtCore import Signal
 from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEvent, Relation, related_events
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.rules.rule import Step
-from helios_desktop.core.export.changes import change_rows
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
@@ -29,7 +28,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation, as_quoted
 from helios_desktop.core.model.sentences import as_sentence
-from helios_desktop.core.recordings.state_at import EventContext, event_context
+from helios_desktop.core.recordings.state_at import read_related_events
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.event_rows import row_of
@@ -40,14 +39,12 @@ from helios_desktop.qt.inspector.details_page import (
     paragraph,
     section,
     steps,
-    table,
 )
 from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import node_name_of, title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
 
-MAX_CHANGES: Final = 8
 MAX_EVIDENCE: Final = 12
 """An event seldom follows from more than three messages."""
 _ATTEMPTS: Final = 20
@@ -55,7 +52,6 @@ _RETRY_S: Final = 0.3
 """A live journal has an event within a quarter of a second."""
 _OWN_MESSAGE: Final = "message"
 _EVENT: Final = "event:"
-_CHANGES: Final = "changes"
 _RELATIONS: Final = {
     Relation.BASIS: "(cause)",
     Relation.CONSEQUENCE: "(consequence)",
@@ -74,8 +70,6 @@ class EventDetails(DetailsPage):
 
     event_activated = Signal(object)
     """The number of another event, which the user wants to see."""
-    changes_requested = Signal(object)
-    """The user asks what has changed since this `Event`."""
 
     def __init__(
         self, view: ViewContext, tasks: Tasks, find_older: Callable[[int], Event | None] = lambda _number: None
@@ -85,7 +79,7 @@ class EventDetails(DetailsPage):
         self._find_older = find_older
         self._number: int | None = None
         self._event: Event | None = None
-        self._context: EventContext | None = None
+        self._recorded_related: Sequence[RelatedEvent] = ()
         self._loading: asyncio.Task[None] | None = None
         self.followed.connect(self._follow_link)
         self._source = view.source
@@ -106,7 +100,7 @@ class EventDetails(DetailsPage):
         """Show the event of this number; nothing if it is None or unknown."""
         if self._loading is not None:
             self._loading.cancel()
-        self._number, self._context, self._loading, self.opened = number, None, None, _OWN_MESSAGE
+        self._number, self._recorded_related, self._loading, self.opened = number, (), None, _OWN_MESSAGE
         self.subject = f"{number}"
         self._event = self._from_memory()
         if self._event is None and number is not None:
@@ -117,10 +111,10 @@ class EventDetails(DetailsPage):
         self.redraw()
 
     async def _load(self, path: Path, number: int) -> None:
-        """Read what surrounds the event. A live event can take a moment until it is written."""
+        """Read the related events. A live event can take a moment until it is written."""
         for _attempt in range(_ATTEMPTS):
-            self._context = await in_thread(partial(_read_context, path, number))
-            if self._context is not None:
+            if (related := await in_thread(partial(_read_related, path, number))) is not None:
+                self._recorded_related = related
                 break
             await asyncio.sleep(_RETRY_S)
         self._loading = None
@@ -152,7 +146,6 @@ class EventDetails(DetailsPage):
                 paragraph(as_sentence(rest, name) if rest else "", at),
                 section("What it means", paragraph("", meaning)),
                 section("What to do", steps(self._advice(event))),
-                section("Before and after", self._changes(event)),
                 section("Related events", self._related(event)),
                 section("Evidence", *self._evidence(event)),
                 section("Time and source", self._facts(event)),
@@ -169,22 +162,8 @@ class EventDetails(DetailsPage):
             return []
         return advice.steps(latest, view.state, self.clock_text)
 
-    def _changes(self, event: Event) -> str:
-        source, context = self._view.source, self._context
-        if context is None:
-            return paragraph(
-                "", "Loading…" if self._loading else "Unknown: the state before this event is not recorded."
-            )
-        rows = []
-        for row in change_rows(context.changed)[:MAX_CHANGES]:
-            subject = "" if row.subject == event.node else row.subject
-            rows.append((f"{row.what} {subject}".rstrip(), row.before, row.after))
-        found = table(("Before", "After"), rows) if rows else ""
-        link = "" if source is None else lines([DetailLine("", "What changed since?", link=_CHANGES)], 0)
-        return (found or paragraph("", "No change to the state of the cluster.")) + link
-
     def _related(self, event: Event) -> str:
-        found: Sequence[RelatedEvent] = () if self._context is None else self._context.neighbours
+        found = self._recorded_related
         source = self._view.source
         is_recent = source is not None and source.now_ns() - event.at_ns <= AROUND_NS
         if (
@@ -195,7 +174,9 @@ class EventDetails(DetailsPage):
         ):
             found = related_events(source.log, self._number) if is_recent or not found else found
         if not found:
-            return paragraph("", "No other notable events within 10\N{NO-BREAK SPACE}s.")
+            return paragraph(
+                "", "Loading…" if self._loading else "No other notable events within 10\N{NO-BREAK SPACE}s."
+            )
         return lines([_related_line(event, one) for one in found], 64)
 
     def _evidence(self, event: Event) -> list[str]:
@@ -234,16 +215,14 @@ class EventDetails(DetailsPage):
         return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts if value or not is_logged])
 
     def _follow_link(self, link: str) -> None:
-        if link == _CHANGES:
-            self.changes_requested.emit(self._event)
-        elif link.startswith(_EVENT):
+        if link.startswith(_EVENT):
             self.event_activated.emit(int(link.removeprefix(_EVENT)))
 
 
-def _read_context(path: Path, number: int) -> EventContext | None:
+def _read_related(path: Path, number: int) -> Sequence[RelatedEvent] | None:
     try:
         with JournalReader(path) as reader:
-            return event_context(reader, number)
+            return read_related_events(reader, number)
     except FAILURES:
         return None
 

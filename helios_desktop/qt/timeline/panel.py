@@ -79,6 +79,7 @@ class TimelinePanel(QWidget):
                 "E&xport the timeline…",
                 self.header.export.click,
                 MenuSection.RECORDINGS,
+                "Ctrl+E",
                 tip="Write events to a CSV, JSON or log file",
                 needs=needs_data,
                 synonyms="events csv json download",

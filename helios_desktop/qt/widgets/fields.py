@@ -1,8 +1,8 @@
-"""Input widgets: segments, switches, and fields for a colour, a search and a point in time."""
+"""Input widgets: segments, switches, and fields for a colour and a search."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final
 
 from PySide6.QtCore import QEvent, QPointF, QRectF, QSize, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QIcon, QKeyEvent, QPainter, QPaintEvent, QPen, QPixmap
@@ -10,7 +10,6 @@ from PySide6.QtWidgets import (
     QButtonGroup,
     QCheckBox,
     QColorDialog,
-    QComboBox,
     QFrame,
     QHBoxLayout,
     QLineEdit,
@@ -20,10 +19,8 @@ from PySide6.QtWidgets import (
     QToolButton,
 )
 
-from helios_desktop.core.recordings.time_arguments import Instant, InstantError, parse_instant
 from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
-from helios_desktop.qt.widgets.labels import show_tip
 
 _TRACK: Final = QSize(32, 20)
 _SWATCH_PX: Final = 12
@@ -180,74 +177,3 @@ class SearchField(QLineEdit):
             self.left.emit()
         else:
             super().keyPressEvent(event)
-
-
-class Choice(NamedTuple):
-    """A point in time that is offered, with its name."""
-
-    text: str
-    instant: Instant
-
-
-class InstantField(QComboBox):
-    """A field for a point in time: one of the choices from `offer`, or a time as on the command line."""
-
-    chosen = Signal()
-    """A point in time was selected or typed. It may be invalid."""
-
-    def __init__(self, name: str) -> None:
-        super().__init__()
-        self._choices: tuple[Choice, ...] = ()
-        self._line = QLineEdit()
-        self.setLineEdit(self._line)
-        self.setInsertPolicy(QComboBox.InsertPolicy.NoInsert)
-        self.setCompleter(None)  # type: ignore[arg-type]  # Qt accepts None
-        self.setAccessibleName(name)
-        self.setSizeAdjustPolicy(QComboBox.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
-        self.setMinimumContentsLength(18)
-        show_tip(self, "Or enter a time: 10:30, 10:30:15, 2024-01-15T10:30:00Z or -30m")
-        self.activated.connect(lambda _row: self.chosen.emit())
-        self._line.editingFinished.connect(self._finish)
-        self._last_text = ""
-
-    def offer(self, choices: Iterable[Choice]) -> None:
-        """Replace the choices. A selected or typed value is kept, even if its name has changed."""
-        text, offered = self.currentText(), tuple(choices)
-        chosen = next((choice for choice in self._choices if choice.text == text), None)
-        if chosen is not None:
-            again = next((choice for choice in offered if choice.instant == chosen.instant), None)
-            if again is None:
-                offered += (chosen,)
-            else:
-                text = again.text
-        self._choices = offered
-        self.blockSignals(True)
-        self.clear()
-        self.addItems([choice.text for choice in offered])
-        self.blockSignals(False)
-        self._show(text)
-
-    def choose(self, text: str) -> None:
-        """Select the choice with this name."""
-        self._last_text = text
-        self._show(text)
-
-    def _show(self, text: str) -> None:
-        self.setCurrentIndex(self.findText(text))
-        self.setEditText(text)
-        self._line.setCursorPosition(0)
-
-    def instant(self) -> Instant:
-        """Return the selected time. Raises `InstantError` with a sentence."""
-        text = self.currentText().strip()
-        for choice in self._choices:
-            if choice.text == text:
-                return choice.instant
-        if not text:
-            raise InstantError("Select a time, or enter one like 10:30:15.")
-        return parse_instant(text)
-
-    def _finish(self) -> None:
-        if self.currentText() != self._last_text:
-            self._last_text = self.currentText()
-            self.chosen.emit()

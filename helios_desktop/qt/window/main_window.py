@@ -129,7 +129,6 @@ class MainWindow(QMainWindow):
             show=self.show_replay,
             event_reached=self.panels.choose,
             selected=lambda: self.panels.selected,
-            inspected=lambda: self.panels.inspector.shown,
             say=self.say,
             saved=self._start_controller.add_recording,
         )
@@ -515,9 +514,6 @@ class MainWindow(QMainWindow):
             self._connect_controller, self.history_controller.replay_controller, self.settings_controller
         )
         self.panels.seek_requested.connect(self.history_controller.replay_controller.seek_event)
-        self.panels.inspector.changes_requested.connect(self.history_controller.comparison_controller.show_since)
-        self.panels.charts.range_selected.connect(self.history_controller.comparison_controller.set_cursors)
-        self.history_controller.comparison_controller.event_activated.connect(self.panels.seek)
         self.panels.timeline.live_requested.connect(self.go_live)
         self.panels.add_actions(self.commands)
         self.pacer.add(self.panels, self.incidents.refresh)

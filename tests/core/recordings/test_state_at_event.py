@@ -1,15 +1,14 @@
-"""The context of an event in a recording: its changes, and its neighbours."""
+"""The related events of an event in a recording, and the state at a time."""
 
 from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.cluster.diff import FactKind
 from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.recordings.state_at import EmptyError, event_context, state_then
+from helios_desktop.core.recordings.state_at import EmptyError, read_related_events, state_then
 from tests.qt.recordings import events_of, journal
 from tests.qt.scene import NS, START_S
 
@@ -22,23 +21,17 @@ async def recorded(tmp_path: Path) -> Path:
     return tmp_path / "a.journal"
 
 
-async def test_event_context_has_changes_and_neighbours(recorded: Path) -> None:
+async def test_loss_of_the_leader_is_related_to_the_election(recorded: Path) -> None:
     (lost,), (elected,) = events_of(recorded, "leader_lost"), events_of(recorded, "leader_change")[-1:]
     with JournalReader(recorded) as reader:
-        around = event_context(reader, elected)
-    assert around is not None
-    changes = {change.key.kind: (change.before.value, change.after.value) for change in around.changed.changes}
-    assert changes[FactKind.LEADER] == (None, "node2")
-    assert lost in [one.number for one in around.neighbours]
+        assert lost in [related.number for related in read_related_events(reader, elected) or ()]
 
 
-async def test_first_event_has_an_empty_state_before_it(recorded: Path) -> None:
+async def test_event_that_is_not_stored_has_unknown_related_events(recorded: Path) -> None:
     with JournalReader(recorded) as reader:
         first = latest_events(reader, EventFilter(), 10_000)[-1]
-        around = event_context(reader, first)
-        assert around is not None
-        assert {change.key.kind for change in around.changed.changes} <= {FactKind.CONNECTION}
-        assert event_context(reader, first - 1) is None
+        assert read_related_events(reader, first) is not None
+        assert read_related_events(reader, first - 1) is None
 
 
 async def test_state_at_a_time_contains_its_own_time(recorded: Path) -> None:

@@ -1,4 +1,4 @@
-"""The side panel explains an event: what it means, what it changed, related events, and the raw messages."""
+"""The side panel explains an event: what it means, related events, and the raw messages."""
 
 from collections.abc import AsyncIterator
 
@@ -76,14 +76,6 @@ async def test_event_is_explained_with_where_to_look(page: EventDetails, recorde
     assert "check the log of node1 around 22:15:10 UTC" in text_of(page)
 
 
-async def test_state_before_and_after_is_compared(page: EventDetails, recorded: Story, until: Until) -> None:
-    page.show_event(numbers_of(recorded, "leader_change")[-1])
-    await until(lambda: "no leader" in text_of(page))
-    rows = text_of(page).splitlines()
-    place = rows.index("no leader")
-    assert rows[place - 1 : place + 2] == ["Leader", "no leader", "node2"]
-
-
 async def test_related_event_is_one_click_away(page: EventDetails, recorded: Story, until: Until) -> None:
     (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
     page.show_event(lost)
@@ -97,7 +89,8 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Sto
 async def test_event_that_is_not_written_yet_is_read_later(page: EventDetails, recorded: Story, until: Until) -> None:
     recorded.frame("node2", "peer_change", {"peer_id": "node5", "event_type": "added"})
     page.show_event(recorded.monitor.log.end - 1)
-    await until(lambda: "no member" in text_of(page))
+    await until(lambda: "Loading…" not in text_of(page))
+    assert "Related events" in text_of(page)
 
 
 async def test_raw_message_is_shown_and_another_one_opens_instead(
@@ -129,14 +122,15 @@ async def test_replay_reads_later_events_from_the_file(recorded: Story, until: U
     await replay.close()
 
 
-async def test_without_a_recording_the_state_before_is_unknown(qapp: QApplication) -> None:
+async def test_without_a_recording_nothing_is_loaded(qapp: QApplication) -> None:
     live = Story()
     live.go_live()
     view = view_of(live)
     page = EventDetails(view, strict_tasks())
     page.show()
     page.show_event(live.monitor.log.end - 1)
-    assert "Unknown: the state before this event is not recorded." in text_of(page)
+    assert "Related events" in text_of(page)
+    assert "Loading…" not in text_of(page)
     view.set_appearance(LIGHT, TimeStyle.LOCAL)
     page.refresh()
     view.show(None)

@@ -69,8 +69,6 @@ async def test_recording_with_damaged_metadata_is_shown(
     assert window.shown is replay
     await until(lambda: window.history_controller.history.overview is not None)
     window.commands["recording.save"].trigger()
-    window.commands["changes.show"].trigger()
-    await until(lambda: bool(window.history_controller.comparison_controller.dialog.model.rows))
 
 
 async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_the_command(
@@ -98,13 +96,3 @@ async def test_last_minutes_of_an_opened_recording_end_with_it(window: MainWindo
     untils = {label.text() for label in dialog.findChildren(QLabel) if label.text().startswith("until ")}
     assert untils == {"until 2024-01-15 10:31:00 UTC"}
     dialog.reject()
-
-
-async def test_changes_of_an_opened_recording_are_those_from_its_start_to_its_end(
-    window: MainWindow, show: Open, until: Until, tmp_path: Path
-) -> None:
-    await show(make(tmp_path / "a.helios"))
-    window.commands["changes.show"].trigger()
-    dialog = window.history_controller.comparison_controller.dialog
-    assert (dialog.first.currentText(), dialog.last.currentText()) == ("Start of the recording", "End of the recording")
-    await until(lambda: ("node1", "node2") in [(row.before, row.after) for row in dialog.model.rows])

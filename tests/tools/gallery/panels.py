@@ -34,7 +34,6 @@ from helios_desktop.qt.graphs.actions import ValuesDialog
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
-from helios_desktop.qt.history.changes_dialog import ChangesDialog
 from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.history.history_table import HistoryTable
 from helios_desktop.qt.history.notes_controller import NoteDialog
@@ -361,7 +360,6 @@ SHOWN: Final = (
     ),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
-    Panel(DIALOGS, "What changed?", ChangesDialog, _opened("changes.show", ChangesDialog), SOME | {"loading"}),
     Panel(DIALOGS, "Bookmarks", NotesDialog, _opened("notes.list", NotesDialog), SOME | {"loading"}),
     Panel(DIALOGS, "Bookmark", NoteDialog, _opened("notes.bookmark", NoteDialog), SOME),
     Panel(DIALOGS, "Save a recording", SaveDialog, _opened("recording.save", SaveDialog), SOME),

@@ -133,16 +133,7 @@ def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> Leaders
     return intervals[position - 1] if position and at_ns < intervals[position - 1].until_ns else None
 
 
-def leaderless_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
-    """Return how long there was no leader in that period, at least. Unknown time does not count."""
-    leaderless = (one for one in leadership_intervals(state) if one.outage is not None)
-    return sum(_overlap_ns(interval, since_ns, until_ns) for interval in leaderless)
-
-
 def unknown_ns(state: ClusterState, since_ns: int, until_ns: int) -> int:
     """Return how long the leader was unknown in that period, because no server sent a status."""
-    return sum(_overlap_ns(one, since_ns, until_ns) for one in leadership_intervals(state) if one.is_blind)
-
-
-def _overlap_ns(interval: LeadershipInterval, since_ns: int, until_ns: int) -> int:
-    return max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns))
+    blind = (interval for interval in leadership_intervals(state) if interval.is_blind)
+    return sum(max(0, min(interval.until_ns, until_ns) - max(interval.since_ns, since_ns)) for interval in blind)

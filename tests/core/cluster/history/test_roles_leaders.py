@@ -1,6 +1,6 @@
 """Past leaders, with leaderless and unknown periods."""
 
-from helios_desktop.core.cluster.history.roles import leaderless_ns, leadership_intervals, unknown_ns
+from helios_desktop.core.cluster.history.roles import leadership_intervals, unknown_ns
 from helios_desktop.core.cluster.state import MAX_SPANS, BlindSpan, ClusterState, LeadershipSpan
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.observation import Cause, Phase
@@ -36,7 +36,7 @@ def test_election_that_no_report_shows_is_unknown() -> None:
     # The new leader was a candidate at 10 s. When it won within the next 5 s is unknown.
     assert story(scene) == [("node1", True, 0, 10), (None, False, 10, 15), ("node2", True, 15, 20)]
     assert [lead.term for lead in leadership_intervals(scene.state)] == [1, None, 2]
-    assert leaderless_ns(scene.state, 0, scene.now_ns) == 0
+    assert all(lead.outage is None for lead in leadership_intervals(scene.state))
 
 
 def test_leader_is_unknown_during_a_blind_span() -> None:
@@ -103,15 +103,15 @@ def test_only_the_certain_part_of_a_proved_outage_is_leaderless() -> None:
         (None, False, 37, None),
         (None, False, 40, None),
     ]
-    assert (leaderless_ns(state, 0, 40), unknown_ns(state, 0, 40)) == (3, 3)
+    assert unknown_ns(state, 0, 40) == 3
 
 
 def test_leader_that_committed_nothing_keeps_its_lane_until_the_election() -> None:
     outage = Outage((8, 11), 24, 27, is_leaderless=True, had_leader=True)
     spans = (LeadershipSpan("node1", 1, 0, 22), LeadershipSpan("node2", 2, 27))
     state = ClusterState(now_ns=40, leaderships=spans, outages=(outage,))
-    found = [(one.leader, one.until_ns) for one in leadership_intervals(state)]
-    assert (found, leaderless_ns(state, 0, 40)) == ([("node1", 22), (None, 24), (None, 27), ("node2", 40)], 2)
+    found = [(lead.leader, lead.until_ns, lead.outage) for lead in leadership_intervals(state)]
+    assert found == [("node1", 22, None), (None, 24, outage), (None, 27, None), ("node2", 40, None)]
 
 
 def test_intervals_begin_with_the_oldest_leader_that_is_kept() -> None:
