@@ -1,7 +1,6 @@
 """Records the example of the start page again, in three minutes: `python -m tests.tools.example_recording`.
 
 It needs etcd, strace and an idle machine. It keeps only observations, so a change of the fold needs no new recording.
-`window.example` has a copy of the figures of two graphs.
 """
 
 import asyncio

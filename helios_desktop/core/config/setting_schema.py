@@ -24,7 +24,6 @@ def setting_info(
     about: str = "",
     *,
     unit: str = "",
-    synonyms: str = "",
     example: str = "",
     choices: Mapping[str, str] | None = None,
     is_secret: bool = False,
@@ -36,7 +35,6 @@ def setting_info(
 
     about:     one or two sentences of help
     unit:      shown after a number
-    synonyms:  for the search
     example:   a value as it is written in the file, for a text with a pattern or the default None; a line, for a table
     choices:   the names of the values of a Literal in the dialog
     is_secret: the dialog hides the text
@@ -46,7 +44,6 @@ def setting_info(
     """
     extra = {
         "unit": unit,
-        "synonyms": synonyms,
         "example": example,
         "choices": choices or {},
         "is_secret": is_secret,
@@ -66,7 +63,6 @@ class Setting(Struct, frozen=True):
     title: str = ""
     about: str = ""
     unit: str = ""
-    synonyms: str = ""
     example: str = ""
     choices: Mapping[str, str] = {}
     is_secret: bool = False
@@ -91,12 +87,6 @@ class Setting(Struct, frozen=True):
         if self.default is None:  # TOML has no null
             return [f"{self.path[-1]} = {self.example}"]
         return [f"{self.path[-1]} = {msgspec.json.encode(self.as_toml(self.default)).decode()}"]
-
-    def is_found(self, typed: str) -> bool:
-        """Return whether each typed word occurs in the title, help, key, choices or synonyms."""
-        parts = (self.title, self.about, self.synonyms, self.unit, ".".join(self.path), *self.choices.values())
-        text = " ".join(parts).casefold()
-        return all(word in text for word in typed.casefold().split())
 
     @property
     def wanted(self) -> str:

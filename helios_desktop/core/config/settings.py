@@ -41,7 +41,6 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info(
             "Theme",
             "The colours of the window. “Use system setting” also follows changes while the window is open.",
-            synonyms="dark mode, light, colours, appearance",
             choices={"system": "Use system setting", "light": "Light", "dark": "Dark"},
         ),
     ] = "system"
@@ -50,7 +49,6 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info(
             "Times",
             "How times are shown everywhere. The tooltip always has the exact time.",
-            synonyms="time zone, clock, UTC, ago",
             choices={"utc": "UTC", "local": "Local time", "relative": "Relative"},
         ),
     ] = "utc"
@@ -59,7 +57,6 @@ class WindowSettings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info(
             "Restore last session",
             "When started without arguments. Otherwise the start page opens.",
-            synonyms="reopen, clusters, startup",
         ),
     ] = True
 
@@ -74,7 +71,6 @@ class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
             "Retention",
             "Older data is deleted, except around bookmarks.",
             unit="days",
-            synonyms="keep, history, age, delete",
         ),
     ] = 7
     largest_gb: Annotated[
@@ -84,7 +80,6 @@ class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
             "Maximum size",
             "Per cluster. Above this, the oldest data is deleted.",
             unit="GB",
-            synonyms="space, limit, disk",
         ),
     ] = 2.0
     free_gb: Annotated[
@@ -94,7 +89,6 @@ class RecordingSettings(Struct, frozen=True, forbid_unknown_fields=True):
             "Minimum free disk space",
             "Below this, the largest recordings lose their oldest data; if that is not enough, recording stops.",
             unit="GB",
-            synonyms="full",
         ),
     ] = 1.0
 
@@ -106,8 +100,7 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         frozenset[AlertKind],
         setting_info(
             "Notify me about",
-            "You are also notified when they are resolved, with the duration. Other alerts are not listed.",
-            synonyms="notification, alarm",
+            "You are also notified when they are resolved, with the duration.",
             choices=_KIND_NAMES,
         ),
     ] = ALL_KINDS
@@ -116,9 +109,8 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         Meta(pattern=rf"\A({_TIME}-{_TIME})?\Z"),
         setting_info(
             "Quiet hours",
-            "Local time; 00:00-00:00 means all day. Alerts are listed but do not notify; "
+            "Local time; 00:00-00:00 means all day. Alerts are counted but do not notify; "
             "those still active notify when quiet hours end.",
-            synonyms="night, do not disturb, mute, silence",
             example='"22:00-07:00"',
         ),
     ] = ""
@@ -127,19 +119,15 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info(
             "Days with quiet hours",
             "Quiet hours that begin on one of these days can end on the next day.",
-            synonyms="weekend, week",
             choices=_DAY_NAMES,
         ),
     ] = frozenset(ALL_DAYS)
-    sound: Annotated[
-        bool, setting_info("Play a sound", "If the system's notifications support it.", synonyms="noise, loud")
-    ] = False
+    sound: Annotated[bool, setting_info("Play a sound", "If the system's notifications support it.")] = False
     tray: Annotated[
         bool,
         setting_info(
             "Tray icon",
             "Shows the worst health of all open clusters, if the desktop has a tray.",
-            synonyms="status icon, panel, badge",
         ),
     ] = True
     webhook: Annotated[
@@ -148,7 +136,6 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info(
             "Webhook",
             "Alerts are also posted to this URL, for example of a channel in Slack or Mattermost. Keep it secret.",
-            synonyms="chat, Slack, Mattermost, URL, notification",
             example='"https://chat.example.com/hooks/KEY"',
             is_secret=True,
         ),
@@ -159,7 +146,6 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
             "Command",
             "Also run for each alert, without a shell. "
             "It gets the alert as JSON on standard input, and in environment variables such as HELIOS_TEXT.",
-            synonyms="script, program, run, mail, pager, notification",
             example='"/usr/local/bin/page --team raft"',
         ),
     ] = ""
@@ -170,7 +156,6 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
             "Heartbeat",
             "A recorder posts to this URL every minute, as long as monitoring, recording and alert delivery work. "
             "Keep it secret.",
-            synonyms="dead man's switch, Healthchecks, watchdog, ping",
             example='"https://hc-ping.com/KEY"',
             is_secret=True,
         ),
@@ -180,7 +165,6 @@ class AlertSettings(Struct, frozen=True, forbid_unknown_fields=True):
         setting_info(
             "For one cluster",
             "Replaces the selection above. In the file, use the cluster's id from profiles.toml.",
-            synonyms="profile, per cluster",
             example='prod = ["incident"]',
             choices=_KIND_NAMES,
         ),

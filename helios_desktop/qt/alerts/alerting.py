@@ -1,7 +1,7 @@
 """The alerts of all open clusters, also of those that the window does not show."""
 
 import asyncio
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from datetime import datetime
 from pathlib import Path
 
@@ -22,7 +22,7 @@ class ClusterAlert(Struct, frozen=True):
     """An alert, and the cluster that it is about.
 
     event:   number of the event that shows it; None if there was none
-    is_seen: the user has marked it as seen
+    is_seen: the user has opened the incidents of the cluster since it began
     """
 
     opened: OpenCluster
@@ -36,9 +36,14 @@ class ClusterAlert(Struct, frozen=True):
         return self.opened.names.shorten(self.alert.text)
 
     @property
+    def is_new(self) -> bool:
+        """Whether it is about an incident that the user has not seen yet."""
+        return self.alert.kind == "incident" and not self.is_seen
+
+    @property
     def is_open(self) -> bool:
-        """Whether it is active, or not marked as seen yet."""
-        return self.alert.until_ns is None or not self.is_seen
+        """Whether it is active or new."""
+        return self.alert.until_ns is None or self.is_new
 
 
 class Alerting(QObject):
@@ -73,21 +78,19 @@ class Alerting(QObject):
 
     @property
     def all(self) -> tuple[ClusterAlert, ...]:
-        """Active alerts, then resolved ones; the latest first."""
-        found = [cluster.entry(alert) for cluster in self._clusters.values() for alert in cluster.alerting.all]
-        return tuple(sorted(found, key=lambda one: (one.alert.until_ns is not None, -one.alert.since_ns)))
+        """The active and the resolved alerts of all clusters."""
+        return tuple(cluster.entry(alert) for cluster in self._clusters.values() for alert in cluster.alerting.all)
 
     def deliver(self, tasks: Tasks) -> None:
         """From now on, also send the alerts to the webhook and the command."""
         self._tasks = tasks
         self._on_fleet_changed()
 
-    def mark_seen(self, alerts: Iterable[ClusterAlert]) -> None:
-        """Remember that the user has seen these."""
-        for one in alerts:
-            if one.opened in self._clusters:
-                self._clusters[one.opened].seen.add(one.alert.number)
-        self.changed.emit()
+    def mark_seen(self, opened: OpenCluster) -> None:
+        """Remember that the user has seen all present alerts of a cluster."""
+        if (cluster := self._clusters.get(opened)) is not None:
+            cluster.seen = {alert.number for alert in cluster.alerting.all}
+            self.changed.emit()
 
     def stop(self) -> None:
         """Stop checking all clusters."""

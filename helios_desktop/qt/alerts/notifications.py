@@ -6,7 +6,6 @@ from typing import Any, Final, Literal, Protocol
 
 from msgspec import Struct
 from msgspec.structs import replace
-from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.alerts.conditions import MAX_CHECK_INTERVAL_NS
@@ -58,40 +57,29 @@ def level_of(alert: Alert) -> Health:
     return Health.CRITICAL if alert.severity is Severity.CRITICAL else Health.DEGRADED
 
 
-def alert_duration_text(alert: Alert, now_ns: int) -> str:
-    """Return the duration: `2 m 10 s`, or `up to 2 m 10 s` if the exact end is unknown."""
-    until_ns = now_ns if alert.until_ns is None else alert.until_ns
-    span = length_text(alert.since_ns, until_ns)
-    is_bound = alert.until_ns is not None and alert.until_ns - alert.after_ns > MAX_CHECK_INTERVAL_NS
-    return f"up to {span}" if is_bound else span
-
-
-def times_text(alert: Alert) -> str:
-    """Return how often it happened, such as `4 times`; "" for the first time."""
-    return "" if alert.times == 1 else plural(alert.times, "time")
-
-
 def notification_title(alert: Alert, cluster: str) -> str:
     """Return the title of the notification, such as `prod-eu: Outage`, or `Resolved: prod-eu: Outage (12 s)`."""
     title = title_of(alert)
     if alert.until_ns is None:
         return f"{cluster}: {title}"
-    span = alert_duration_text(alert, alert.until_ns)
+    span = length_text(alert.since_ns, alert.until_ns)
+    if alert.until_ns - alert.after_ns > MAX_CHECK_INTERVAL_NS:  # the exact end is unknown
+        span = f"up to {span}"
     return f"Resolved: {cluster}: {title} ({span})"
 
 
 def notification_body(alert: Alert, style: TimeStyle) -> str:
     """Return the text of the notification: the reason, the times, and how often it happened."""
     text = alert.text if len(alert.text) <= _MAX_TEXT_LENGTH else f"{alert.text[:_MAX_TEXT_LENGTH]}…"
-    since, times = time_text(alert.since_ns, style, digits=3, with_zone=True), times_text(alert)
+    since = time_text(alert.since_ns, style, digits=3, with_zone=True)
     if alert.until_ns is None:
         sentences = [text, f"Since {since}."]
     else:
         # The text of a resolved alert is quoted, so that it does not read as if it were still true.
         until = time_text(alert.until_ns, style, digits=3, with_zone=True)
         sentences = [f"From {since} to {until}: “{text}”"]
-    if times:
-        sentences.append(f"It happened {times}.")
+    if alert.times > 1:
+        sentences.append(f"It happened {plural(alert.times, 'time')}.")
     return " ".join(sentences)
 
 
@@ -123,14 +111,11 @@ class NotificationBackend(Protocol):
         """Disconnect."""
 
 
-class DesktopNotifications(QObject):
+class DesktopNotifications:
     """Shows the alerts of `alerting` after `begin`.
 
     If `service` fails, `fallback` is called with the notification, and returns whether it could show it.
     """
-
-    changed = Signal()
-    """`problem` has changed."""
 
     def __init__(
         self,
@@ -140,7 +125,6 @@ class DesktopNotifications(QObject):
         settings: LiveSettings,
         tasks: Tasks,
     ) -> None:
-        super().__init__()
         self.problem = ""
         """Why notifications cannot be shown; "" if they can."""
         self._alerting = alerting
@@ -190,24 +174,19 @@ class DesktopNotifications(QObject):
             if self._service is not None:
                 await self._service.connect()
         except NoServiceError as error:
-            self._set_problem(str(error))
+            self.problem = str(error)
 
     async def _show(self, key: _Key, notice: Notice) -> None:
         problem = "This system shows no notifications."
         try:
             if self._service is not None:
                 await self._service.show(key, notice)
-                self._set_problem("")
+                self.problem = ""
                 return
         except NoServiceError as error:
             problem = str(error)
-        self._set_problem("" if self._fallback(key, notice) else problem)
+        self.problem = "" if self._fallback(key, notice) else problem
 
     async def _close_notification(self, service: NotificationBackend, key: _Key) -> None:
         with suppress(NoServiceError):
             await service.withdraw(key)
-
-    def _set_problem(self, problem: str) -> None:
-        if problem != self.problem:
-            self.problem = problem
-            self.changed.emit()

@@ -1,4 +1,4 @@
-"""Shows the alerts of all clusters: as desktop notifications, with a tray icon, and in a list in the window."""
+"""Shows the alerts of all clusters: as desktop notifications, with a tray icon, and as counts in the window."""
 
 import sys
 from collections.abc import Callable
@@ -31,7 +31,6 @@ class AlertController:
     def __init__(self, app: QApplication, program: Program, window: MainWindow, settings: LiveSettings) -> None:
         self._app = app
         self._window = window
-        self._bell = window.panels.header.bell
         self._settings = settings
         self._tasks = Tasks()
         self._shown_count = 0
@@ -40,14 +39,12 @@ class AlertController:
         self.tray = Tray(lambda: program.fleet.opened, self._count)
         self.desktop = DesktopNotifications(self.alerting, self._service, self.tray.show_message, settings, self._tasks)
         self.alerting.changed.connect(self._show_alerts)
-        self.desktop.changed.connect(self._show_alerts)
         self.tray.window_requested.connect(window.bring_to_front)
         self.tray.cluster_requested.connect(self._show_cluster)
         self.tray.message_clicked.connect(self._go_to)
         self.tray.quit_requested.connect(window.close)
-        self._bell.now_ns = program.now_ns
-        self._bell.seen.connect(lambda: self.alerting.mark_seen(self.alerting.all))
-        self._bell.chosen.connect(self._show_alert)
+        window.incidents_seen.connect(self.alerting.mark_seen)
+        window.settings_controller.notification_problem = lambda: self.desktop.problem
 
     def begin(self) -> None:
         """Allow notifications, and show the tray icon."""
@@ -71,7 +68,6 @@ class AlertController:
         return sum(alert.is_open for alert in self.alerting.all)
 
     def _show_alerts(self) -> None:
-        self._bell.problem = self.desktop.problem
         self._window.show_alerts(self.alerting.all)
         count = self._count()
         if count == self._shown_count:
@@ -87,11 +83,7 @@ class AlertController:
         alert: ClusterAlert | None = self.desktop.find(key)
         if alert is not None:
             self._window.bring_to_front()
-            self._show_alert(alert)
-
-    def _show_alert(self, alert: ClusterAlert) -> None:
-        self._window.go_to_alert(alert)
-        self.alerting.mark_seen((alert,))
+            self._window.go_to_alert(alert)
 
     def _show_cluster(self, opened: OpenCluster) -> None:
         self._window.bring_to_front()

@@ -5,8 +5,8 @@ from typing import Final
 
 import msgspec
 from msgspec import Struct
-from PySide6.QtCore import QPointF, QRectF, QSettings, Qt
-from PySide6.QtGui import QPainter, QPaintEvent
+from PySide6.QtCore import QPointF, QRectF, QSettings, Qt, Signal
+from PySide6.QtGui import QKeyEvent, QPainter, QPaintEvent, QResizeEvent
 
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -20,8 +20,9 @@ from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT
+from helios_desktop.qt.style.style_sheet import BODY, GAP
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.flat_button import RowButton
+from helios_desktop.qt.widgets.flat_button import FlatButton, RowButton
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
@@ -32,6 +33,8 @@ from helios_desktop.qt.widgets.painting import (
     draw_text,
     draw_text_before,
     enlarge,
+    measure_text,
+    scale_of,
 )
 from helios_desktop.qt.wording.connection_text import gateways_text
 
@@ -41,6 +44,7 @@ _STATE_AT: Final = 0.354
 """Starts of the columns, as shares of the width."""
 _OPENED_AT: Final = 0.575
 _BUTTON_PX: Final = 30
+_CONNECT_PX: Final = 80
 _RECENT: Final = "recordings/recent"
 _MAX_RECENT: Final = 8
 _SYMBOLS: Final = {Health.HEALTHY: "dot_outline", Health.UNKNOWN: "question"}
@@ -132,6 +136,9 @@ class SavedClusterRow(RowButton):
     needs_login: it was open in the last session, and its password is not saved
     """
 
+    remove_requested = Signal()
+    """The user pressed Delete."""
+
     def __init__(self, view: ViewContext, saved_cluster: SavedCluster, *, is_first: bool, needs_login: bool) -> None:
         super().__init__(_CLUSTER_PX)
         self._view = view
@@ -139,6 +146,11 @@ class SavedClusterRow(RowButton):
         self._is_first = is_first
         self.needs_login = needs_login
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
+        self.manage = FlatButton("Manage", opens=True)
+        """Opens the same menu as a right click."""
+        self.manage.setParent(self)
+        self.manage.setAccessibleName(f"Manage {saved_cluster.name or gateways_text(saved_cluster)}")
+        self.manage.clicked.connect(lambda: self.customContextMenuRequested.emit(self.manage.geometry().bottomLeft()))
         place, count = gateways_text(saved_cluster), len(saved_cluster.addresses)
         if count > 1:
             place = f"{plural(count, 'server')}, {place}"
@@ -179,6 +191,22 @@ class SavedClusterRow(RowButton):
         others = [] if parent is None else parent.findChildren(RowButton)
         return self.hasFocus() or (self._is_first and not any(row.hasFocus() for row in others))
 
+    def keyPressEvent(self, event: QKeyEvent) -> None:
+        """Delete removes the cluster. Enter on `manage` is left to the window, which presses that button."""
+        if self.manage.hasFocus():
+            event.ignore()
+        elif event.key() == Qt.Key.Key_Delete and self.saved_cluster.id:
+            self.remove_requested.emit()
+        else:
+            super().keyPressEvent(event)
+
+    def resizeEvent(self, event: QResizeEvent) -> None:
+        """Keep `manage` before the button that connects."""
+        super().resizeEvent(event)
+        self.manage.set_font_size(round(BODY * scale_of(self)))
+        size, right = self.manage.sizeHint(), self.width() - MARGIN - round((_CONNECT_PX + GAP) * scale_of(self))
+        self.manage.setGeometry(right - size.width(), (self.height() - size.height()) // 2, size.width(), size.height())
+
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw the name, the last state and the button."""
         painter, theme, saved_cluster = QPainter(self), self._view.theme, self.saved_cluster
@@ -198,17 +226,18 @@ class SavedClusterRow(RowButton):
         if self._symbol:
             draw_symbol(painter, self._symbol, QPointF(state_at + 3, 21), theme.text_secondary)
         button = "Sign in" if self.needs_login else "Connect"
-        button_px = draw_text(None, QPointF(), button, theme.text, weight=MEDIUM) + 28
-        left = width - MARGIN - button_px
+        left = width - MARGIN - _CONNECT_PX
+        opened_px = max(0.0, left - self.manage.width() - 2 * GAP - opened_at)
         for number, (y, colour) in enumerate(((21, theme.text_secondary), (43, quiet))):
             room = opened_at - state_at - 40
             draw_text(painter, QPointF(state_at + 19, y), self._state[number], colour, width=room)
-            draw_text(painter, QPointF(opened_at, y), self._opened[number], colour, width=left - opened_at - 8)
+            draw_text(painter, QPointF(opened_at, y), self._opened[number], colour, width=opened_px)
         if is_selected:
-            fills = QRectF(left, (height - _BUTTON_PX) / 2, button_px, _BUTTON_PX)
+            fills = QRectF(left, (height - _BUTTON_PX) / 2, _CONNECT_PX, _BUTTON_PX)
             draw_background(painter, fills, theme.text if self.isEnabled() else theme.mark)
         ink = theme.background if is_selected else theme.text_secondary
-        draw_text(painter, QPointF(left + 14, height / 2), button, ink, weight=MEDIUM)
+        inset = (_CONNECT_PX - measure_text(button, weight=MEDIUM)) / 2
+        draw_text(painter, QPointF(left + inset, height / 2), button, ink, weight=MEDIUM)
         draw_focus(painter, self, theme, 8)
 
 

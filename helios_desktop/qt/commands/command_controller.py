@@ -35,19 +35,10 @@ class CommandController:
         sources: Sequence[Source],
     ) -> None:
         self._window = window
-        self._theme = theme
         self.palette = Palette(window, theme, (lambda: action_entries(self.commands), *sources), _recent(settings))
         self.palette.used.connect(lambda used: settings.setValue(_RECENT, msgspec.json.encode(used).decode()))
         self.commands = Commands(window, (*actions, *self._own_actions()))
         self.menus = Menus(window, self.commands, open_saved)
-        self.shortcuts: ShortcutsDialog | None = None
-
-    def set_theme(self, theme: Theme) -> None:
-        """Apply a theme."""
-        self._theme = theme
-        self.palette.set_theme(theme)
-        if self.shortcuts is not None:
-            self.shortcuts.set_theme(theme)
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...]) -> None:
         """List the saved clusters."""
@@ -63,16 +54,13 @@ class CommandController:
                 self.show_shortcuts,
                 MenuSection.HELP,
                 "?",
-                tip="Show and search the keyboard shortcuts",
                 synonyms="keys hotkeys help",
             ),
         )
 
     def show_shortcuts(self) -> None:
         """Show the list of shortcuts."""
-        if self.shortcuts is None:
-            self.shortcuts = ShortcutsDialog(self.commands, self._theme, self._window)
-        bring_up(self.shortcuts)
+        bring_up(ShortcutsDialog(self.commands, self._window))
 
 
 def _recent(settings: QSettings) -> tuple[str, ...]:

@@ -5,7 +5,7 @@ from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Final
 
-from PySide6.QtCore import QObject, Signal
+from PySide6.QtCore import QObject
 from PySide6.QtGui import QAction, QKeySequence
 from PySide6.QtWidgets import (
     QAbstractButton,
@@ -57,9 +57,6 @@ SUBMENUS: Final = {
 
 class Commands(QObject):
     """The actions of a window, whose shortcuts work in all of it. Call `set_context` when it shows another source."""
-
-    changed = Signal()
-    """Titles or the availability of actions changed."""
 
     def __init__(self, window: QMainWindow, actions: Iterable[Action]) -> None:
         super().__init__(window)
@@ -141,7 +138,6 @@ class Commands(QObject):
         self._focus_moved(None, QApplication.focusWidget())
         for widget, name in self._explained:
             self._explain(widget, name)
-        self.changed.emit()
 
     def _title_with_mnemonic(self, action: Action) -> str:
         return (action.dynamic_title(self._context) if action.dynamic_title is not None else "") or action.title

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from PySide6.QtCore import QAbstractListModel, QEvent, QModelIndex, QObject, QPointF, QRectF, QSize, Qt, Signal
-from PySide6.QtGui import QColor, QFocusEvent, QKeyEvent, QPainter, QPaintEvent
+from PySide6.QtGui import QColor, QFocusEvent, QKeyEvent, QPainter
 from PySide6.QtWidgets import (
     QApplication,
     QFrame,
@@ -22,7 +22,7 @@ from shiboken6 import isValid
 
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.qt.commands.palette_entries import WORD_START, PaletteEntry, Source, Titles, fold
-from helios_desktop.qt.style.icons import draw_symbol
+from helios_desktop.qt.style.icons import ICON_PX, draw_symbol, line_icon
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import make_label, show_text
@@ -194,7 +194,7 @@ def _beginnings(text: str, words: Sequence[str]) -> frozenset[int]:
     )
 
 
-class Palette(QWidget):
+class Palette(QFrame):
     """An overlay that dims `window` without pausing it. `sources` provide the entries.
 
     `recent` has the ids of the recently used entries, latest first.
@@ -215,12 +215,15 @@ class Palette(QWidget):
         self.model = PaletteModel()
         self.list = QListView()
         self._delegate = PaletteDelegate(self.model, theme)
+        self._symbol = make_label()
         self._build()
+        self.set_theme(theme)
         self.hide()
 
     def set_theme(self, theme: Theme) -> None:
         """Apply a theme."""
         self._delegate.theme = theme
+        self._symbol.setPixmap(line_icon("search", theme.text_secondary).pixmap(ICON_PX))
         self.update()
 
     def open(self) -> None:
@@ -317,10 +320,6 @@ class Palette(QWidget):
             self._place()
         return False
 
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Dim the window."""
-        QPainter(self).fillRect(self.rect(), self._delegate.theme.scrim)
-
     def _place(self) -> None:
         self.setGeometry(self._window.rect())
         width = min(_WIDTH_PX, self.width() - 2 * _OUTSIDE_PX)
@@ -333,6 +332,7 @@ class Palette(QWidget):
         self.box.setGeometry((self.width() - width) // 2, _TOP_PX, width, _FIELD_PX + body + 2)
 
     def _build(self) -> None:
+        self.setProperty("kind", "scrim")
         self.box.setProperty("kind", "dialog")
         self.setAccessibleName("Command palette")
         self.field.setProperty("kind", "bare")
@@ -351,8 +351,8 @@ class Palette(QWidget):
         head.setProperty("kind", "header")
         head.setFixedHeight(_FIELD_PX)
         row = QHBoxLayout(head)
-        row.setContentsMargins(18, 0, 20, 0)
-        row.addWidget(_SearchSymbol(self._delegate))
+        row.setContentsMargins(20, 0, 20, 0)
+        row.addWidget(self._symbol)
         row.addWidget(self.field, 1)
         row.addWidget(self.count)
         column = QVBoxLayout(self.box)
@@ -363,16 +363,3 @@ class Palette(QWidget):
         column.addWidget(self.list)
         column.addStretch(1)
         self.field.installEventFilter(self)
-
-
-class _SearchSymbol(QWidget):
-    """The magnifying glass before the field."""
-
-    def __init__(self, delegate: PaletteDelegate) -> None:
-        super().__init__()
-        self._delegate = delegate
-        self.setFixedSize(20, 20)
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw it."""
-        draw_symbol(QPainter(self), "search", QPointF(10, 10), self._delegate.theme.text_secondary)

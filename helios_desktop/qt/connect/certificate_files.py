@@ -14,10 +14,11 @@ _KEY: Final = b"PRIVATE KEY-----"
 
 
 class FileNote(NamedTuple):
-    """What a file is, or what is wrong with it."""
+    """What a file is, or what is wrong with it. `is_unreadable`: the path does not lead to a readable file."""
 
     text: str = ""
     is_problem: bool = False
+    is_unreadable: bool = False
 
 
 class _UnusableError(Exception):
@@ -36,7 +37,7 @@ def describe_certificate(path: str, now_s: float, *, is_client: bool) -> FileNot
     try:
         content = _read(path)
     except _UnusableError as error:
-        return FileNote(str(error), is_problem=True)
+        return FileNote(str(error), is_problem=True, is_unreadable=True)
     found = read_pem(content)
     if found is None:
         return FileNote(f"{'A private key, not' if _KEY in content else 'Not'} a PEM certificate", is_problem=True)
@@ -60,7 +61,7 @@ def describe_key(path: str, cert_path: str) -> FileNote:
     try:
         content = _read(path) if path else certificate
     except _UnusableError as error:
-        return FileNote(str(error), is_problem=True)
+        return FileNote(str(error), is_problem=True, is_unreadable=True)
     if _KEY not in content:
         return FileNote("Not a PEM private key", is_problem=True)
     if b"ENCRYPTED" in content:

@@ -76,7 +76,7 @@ GATEWAY: Final = ConnectChoice(
     "One per line: each node's gateway, or a recorder.",
     (*_LOGIN, "name"),
     "Token, certificates, label",
-    ("token", "life", *FILES, *_VERIFICATION),
+    ("token", *FILES, *_VERIFICATION),
     has=lambda address: not address.source,
     qualify=_as_gateway,
 )

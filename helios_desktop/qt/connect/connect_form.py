@@ -1,6 +1,5 @@
 """The fields of the Connect dialog. Only those that apply to the choice are shown, and only those count."""
 
-import math
 import time
 from collections.abc import Iterator
 from contextlib import suppress
@@ -11,14 +10,14 @@ from typing import Final
 
 from msgspec.structs import replace
 from PySide6.QtCore import QRegularExpression, Signal
-from PySide6.QtGui import QIntValidator, QRegularExpressionValidator
+from PySide6.QtGui import QRegularExpressionValidator
 from PySide6.QtWidgets import QCheckBox, QComboBox, QHBoxLayout, QLineEdit, QPushButton, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import with_tls
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import Address, AddressError
-from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials, clean_token
+from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, Tls
 from helios_desktop.qt.connect.certificate_files import FileNote, absolute_path, describe_certificate, describe_key
 from helios_desktop.qt.connect.choices import CHOICES, FILES, GATEWAY, LOGS, SSH, ConnectChoice, choice_of, guess_choice
@@ -29,8 +28,6 @@ from helios_desktop.qt.widgets.fields import ColourButton, Segments
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.widgets.labels import show_tip
 
-_MINUTE_S: Final = 60
-_MAX_MINUTES: Final = 365 * 24 * 60
 _PORT: Final = QRegularExpression("[0-9]{0,5}")
 _MAX_PORT: Final = 65_535
 _LABEL_ROWS: Final = ("environment", "label")
@@ -57,12 +54,11 @@ class ConnectForm(QWidget):
         super().__init__()
         self._only_saves = only_saves
         self.choice = self._chosen = self._guessed = GATEWAY
-        self._life_s: float = OPAQUE_TOKEN_LIFE_S if known is None else known.opaque_token_life_s
         self._asks_plain_text = False
         self._order: list[str] = []
         self.choices = ChoiceBar(CHOICES if only_saves else (*CHOICES, LOGS))
         self.address = AddressField()
-        self.username, self.password, self.token, self.life, self.name = (QLineEdit() for _number in range(5))
+        self.username, self.password, self.token, self.name = (QLineEdit() for _number in range(4))
         self.ca_file, self.cert_file, self.key_file = (QLineEdit() for _name in FILES)
         self.jump_host, self.server_name, self.metrics_port, self.label = (QLineEdit() for _number in range(4))
         self.certificates = QComboBox()
@@ -92,7 +88,6 @@ class ConnectForm(QWidget):
     def read(self, base: SavedCluster) -> SavedCluster:
         """Return `base` with what is entered."""
         tls, port = self._tls(), int(self._text("metrics_port") or 0)
-        is_changed = self.life.hasAcceptableInput() and self.life.text() != _minutes(self._life_s)
         return replace(
             base,
             name=self.name.text().strip(),
@@ -108,7 +103,6 @@ class ConnectForm(QWidget):
             metrics_port=port if port <= _MAX_PORT else 0,
             jump_host=self._text("jump_host"),
             allows_plain_text="plain_text" in self._order and self.plain_text.isChecked(),
-            opaque_token_life_s=float(int(self.life.text()) * _MINUTE_S) if is_changed else self._life_s,
         )
 
     def credentials(self) -> Credentials:
@@ -143,8 +137,8 @@ class ConnectForm(QWidget):
     def _set_choice(self, choice: ConnectChoice) -> None:
         """Also open its other rows if one is filled in, so that nothing hidden is used."""
         self.choice = choice
-        is_used = any(self._text(name) for name in choice.more_rows if name != "life")
-        self.more.setChecked(is_used or self.skips_verify.isChecked() or self._life_s != OPAQUE_TOKEN_LIFE_S)
+        is_used = any(self._text(name) for name in choice.more_rows)
+        self.more.setChecked(is_used or self.skips_verify.isChecked())
 
     def _main_rows(self) -> list[str]:
         has_files = self.choice is not SSH or self.certificates.currentIndex() > 0
@@ -195,7 +189,7 @@ class ConnectForm(QWidget):
         self.address.setAccessibleName(choice.label)
         self.address.setPlaceholderText(choice.example)
         self.username.setPlaceholderText("" if choice is GATEWAY else "Only if etcd requires a login")
-        rows["certificates"].hint = _CERTIFICATES[self.certificates.currentText()]
+        rows["certificates"].hint = self.certificates.currentData()
         rows["skips_verify"].hint = NOT_VERIFIED if self.skips_verify.isChecked() else ""
         for row in rows.values():
             row.show_note()
@@ -242,7 +236,7 @@ class ConnectForm(QWidget):
     def _show_files(self, *, is_typing: bool = False) -> None:
         for name, note in self._describe_files().items():
             row = self.rows[name]
-            is_unfinished = is_typing and row.field.hasFocus() and note.text.startswith(("Cannot read", "Not a file"))
+            is_unfinished = is_typing and row.field.hasFocus() and note.is_unreadable
             row.show_note("" if is_unfinished else note.text, is_problem=note.is_problem and not is_unfinished)
 
     def _choose_file(self, field: QLineEdit) -> None:
@@ -316,7 +310,6 @@ class ConnectForm(QWidget):
             "username": FormRow("Username", self.username),
             "password": FormRow("Password", self.password),
             "token": FormRow("Token", self.token),
-            "life": FormRow("Token lifetime", self.life, "In minutes, for a token that does not contain it."),
             "jump_host": FormRow("Jump host", self.jump_host, "Optional, as for ssh -J."),
             "certificates": FormRow("Certificates", self.certificates),
             "server_name": FormRow("TLS server name", self.server_name),
@@ -352,11 +345,10 @@ class ConnectForm(QWidget):
         ):
             field.setPlaceholderText(text)
         show_tip(self.plain_text, "This applies to all members of the cluster, including those that you do not list.")
-        self.certificates.addItems(list(_CERTIFICATES))
+        for title, hint in _CERTIFICATES.items():
+            self.certificates.addItem(title, hint)
         self.certificates.setProperty("kind", "field")
         self.metrics_port.setValidator(QRegularExpressionValidator(_PORT, self.metrics_port))
-        self.life.setValidator(QIntValidator(1, _MAX_MINUTES, self.life))
-        self.life.setText(_minutes(self._life_s))
         self.environment.show_value("")
         self.keep.setChecked(True)
         self.more.setCheckable(True)
@@ -369,7 +361,3 @@ class ConnectForm(QWidget):
         for widget in (*self.rows.values(), self._more_row):
             self._column.addWidget(widget)
         self._column.addStretch(1)
-
-
-def _minutes(life_s: float) -> str:
-    return str(min(max(1, math.ceil(life_s / _MINUTE_S)), _MAX_MINUTES))

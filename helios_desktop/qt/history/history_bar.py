@@ -26,13 +26,12 @@ from helios_desktop.core.recordings.overview import RecordingOverview
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_painting import HistoryScene, Range, paint_history
-from helios_desktop.qt.history.history_table import HistoryTable, describe_time
+from helios_desktop.qt.history.history_text import describe_time
 from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
 from helios_desktop.qt.history.replay_controls import ReplayControls
 from helios_desktop.qt.style.measures import HISTORY, MARGIN, measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.dialogs import bring_up
 from helios_desktop.qt.widgets.labels import plain_tip
 
 MIN_VIEW_NS: Final = 60 * NS
@@ -79,7 +78,6 @@ class HistoryBar(QWidget):
         self._mark_x: float | None = None  # where the mouse was pressed on an incident
         self.incidents: Callable[[], Sequence[Incident]] = tuple
         """Returns the incidents, each of which gets a mark that can be clicked."""
-        self.table = HistoryTable(self)
         self.controls = ReplayControls(view)
         self._build()
 
@@ -93,7 +91,6 @@ class HistoryBar(QWidget):
         if self._loaded is not None and self._loaded.request.path != path:
             self._loaded = self._zoom = self._range = self._range_from = None
             self._drawn = ()
-            self.table.show_overview(None)
         self._since_load.invalidate()
         self._show_if_useful()
 
@@ -221,7 +218,6 @@ class HistoryBar(QWidget):
         source = self._view.source
         if source is not None and loaded.request.path == source.history:
             self._loaded, self._drawn = loaded, ()
-            self.table.show_overview(loaded.overview)
             self.refresh()
 
     def _describe(self, at_ns: int) -> str:
@@ -340,16 +336,11 @@ class HistoryBar(QWidget):
         return self._range[0] if self._range[1] == self._range_from else self._range[1]
 
     def contextMenuEvent(self, event: QContextMenuEvent) -> None:
-        """Offer to show the history as a table, or the whole recording."""
+        """Offer to show the whole recording."""
         menu = QMenu(self)
         menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        menu.addAction("Show as table…", self.show_table)
         menu.addAction("Show everything recorded", lambda: self._set_scale(TimeScale(*self.whole, self.width())))
         menu.popup(event.globalPos())
-
-    def show_table(self) -> None:
-        """Open the leaders and gaps of the recording as a table."""
-        bring_up(self.table)
 
     def event(self, event: QEvent) -> bool:
         """Show a tool tip for the time under the pointer."""
@@ -399,8 +390,6 @@ class HistoryBar(QWidget):
         self.setAccessibleName("History")
         self.controls.setParent(self)
         self._loader.loaded.connect(self._show_overview)
-        self.table.seek_requested.connect(self.seek_requested)
         self._view.appearance_changed.connect(self.update)
         self._view.incident_changed.connect(self.update)
-        self._view.appearance_changed.connect(lambda: self.table.set_time_style(self._view.times))
         self.hide()

@@ -100,13 +100,6 @@ class HistoryController:
                 synonyms="postmortem html export",
             ),
             Action(
-                "history.table",
-                "Show the &history as a table",
-                self.history.show_table,
-                MenuSection.RECORDINGS,
-                needs=needs_history,
-            ),
-            Action(
                 "replay.next",
                 "N&ext event of the replay",
                 lambda: self.replay_controller.step(True),

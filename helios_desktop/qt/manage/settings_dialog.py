@@ -1,21 +1,14 @@
-"""The settings, with a search. Changes are written to `settings.toml`, and changes of that file are shown."""
+"""The settings as a form. Changes are written to `settings.toml`, and changes of that file are shown."""
 
-import html
-import re
 from collections.abc import Callable, Mapping
 from typing import Any, Final
 
-from PySide6.QtCore import QPointF, QRectF, QSize, Qt, QUrl
-from PySide6.QtGui import QDesktopServices, QKeyEvent, QKeySequence, QPainter, QShortcut
+from PySide6.QtCore import Qt, QUrl
+from PySide6.QtGui import QDesktopServices
 from PySide6.QtWidgets import (
     QHBoxLayout,
-    QListWidget,
-    QListWidgetItem,
     QPushButton,
     QScrollArea,
-    QStyle,
-    QStyledItemDelegate,
-    QStyleOptionViewItem,
     QVBoxLayout,
     QWidget,
 )
@@ -29,18 +22,11 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for
 from helios_desktop.qt.style.style_sheet import GAP, PAD
-from helios_desktop.qt.style.theme import theme_of
-from helios_desktop.qt.widgets.dialogs import PADDING, Index, ModalDialog
-from helios_desktop.qt.widgets.fields import ClearableField, Switch
+from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
+from helios_desktop.qt.widgets.fields import Switch
 from helios_desktop.qt.widgets.labels import make_label, make_note, make_rule, show_text
-from helios_desktop.qt.widgets.painting import draw_background, draw_text, draw_text_before
 
-_HEIGHT_PX: Final = 582
-_SECTIONS_PX: Final = 184
-_SECTION_PX: Final = 30
-_SEARCH_PX: Final = 322
-_TITLE_PX: Final = 181
-_COUNT: Final = Qt.ItemDataRole.UserRole
+_SIZE_PX: Final = (720, 720)
 _NARROW_PX: Final = 112
 """Start of the switches, and of numbers with their units, from the right edge."""
 
@@ -55,23 +41,17 @@ class SettingRow(QWidget):
         self.setting = setting
         self._put = put
         self.control = control_for(setting, self._change, names)
-        self.title, self.about = make_label(), make_note()
+        self.title, self.about = make_label(setting.title), make_note(setting.about)
         self.back = QPushButton(_reset_text(setting))
         self.error = make_note(kind="problem")
         self._value: Any = setting.default
         self._build()
-        self.mark("")
 
     def show_value(self, value: Any) -> None:
         """Show the current value."""
         self._value = value
         self.control.show(value)
         self.back.setVisible(value != self.setting.default)
-
-    def mark(self, typed: str) -> None:
-        """Write what was searched for in bold."""
-        for label, text in ((self.title, self.setting.title), (self.about, self.setting.about)):
-            label.setText(_highlighted(text, typed))
 
     def _change(self, value: Any) -> None:
         show_text(self.error, "")
@@ -83,8 +63,6 @@ class SettingRow(QWidget):
         self.error.setVisible(bool(self.error.text()))
 
     def _build(self) -> None:
-        for label in (self.title, self.about):
-            label.setTextFormat(Qt.TextFormat.RichText)
         self.about.setVisible(bool(self.setting.about))
         self.back.setAccessibleName(f"Reset to default: {self.setting.title}")
         self.back.setProperty("kind", "back")
@@ -140,28 +118,16 @@ class SettingsDialog(ModalDialog):
         names_for: Callable[[tuple[str, ...]], Mapping[str, str]] = lambda _path: {},
         footers: Mapping[tuple[str, ...], QWidget] | None = None,
     ) -> None:
-        super().__init__("Settings", parent, height=_HEIGHT_PX)
+        super().__init__("Settings", parent, *_SIZE_PX)
         self._settings = settings
         self._names_for = names_for
         self._footers = footers or {}
-        self.search = ClearableField()
-        self.sections = QListWidget()
         self.rows: dict[tuple[str, ...], SettingRow] = {}
         self.mistakes = make_note(kind="problem")
-        self.nothing = make_note("No results.")
         self.open_file = QPushButton(f"Open {settings.file.path.name}")
-        self._headings: dict[str, QWidget] = {}
-        self._page = QScrollArea()
         self._build()
         self._show()
         settings.changed.connect(self._show)
-
-    def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Escape clears the search first."""
-        if event.key() == Qt.Key.Key_Escape and self.search.text():
-            self.search.clear()
-        else:
-            super().keyPressEvent(event)
 
     def _show(self) -> None:
         for row in self.rows.values():
@@ -170,28 +136,6 @@ class SettingsDialog(ModalDialog):
         lines = [f"Line {one.line}: {one.reason}" for one in self._settings.mistakes]
         show_text(self.mistakes, "\n".join((f"{path} contains errors:", *lines)) if lines else "")
         self.mistakes.setVisible(bool(lines))
-
-    def _filter(self, typed: str) -> None:
-        """Show the settings that match, and their number per section."""
-        for row in self.rows.values():
-            row.setVisible(row.setting.is_found(typed))
-            row.mark(typed)
-        found = [row.setting.path[0] for row in self.rows.values() if not row.isHidden()]
-        self.sections.item(0).setHidden(not typed)
-        self.sections.item(0).setData(_COUNT, len(found))
-        for number, (name, heading) in enumerate(self._headings.items(), 1):
-            heading.setVisible(name in found)
-            item = self.sections.item(number)
-            item.setData(_COUNT, found.count(name) if typed else None)
-            item.setFlags(_SELECTABLE if name in found else Qt.ItemFlag.NoItemFlags)
-        for path, footer in self._footers.items():
-            footer.setVisible(not self.rows[path].isHidden())
-        self.nothing.setVisible(not found)
-        self.sections.setCurrentRow(0 if typed else 1)
-
-    def _go_to(self, number: int) -> None:
-        y = list(self._headings.values())[number - 1].y() if number > 1 else 0
-        self._page.verticalScrollBar().setValue(y)
 
     def _open_file(self) -> None:
         path = self._settings.file.path
@@ -208,18 +152,6 @@ class SettingsDialog(ModalDialog):
             self.mistakes.show()
 
     def _build(self) -> None:
-        self.title.setFixedWidth(_TITLE_PX)
-        self.search.setPlaceholderText("Search settings")
-        self.search.setAccessibleName("Search settings")
-        self.search.setFixedWidth(_SEARCH_PX)
-        self.search.textChanged.connect(self._filter)
-        self.header.addWidget(self.search)
-        self.header.addStretch(1)
-        self.sections.setItemDelegate(_SectionDelegate(self.sections))
-        self.sections.setProperty("kind", "bare")
-        self.sections.setFixedWidth(_SECTIONS_PX)
-        self.sections.setAccessibleName("Sections")
-        self.sections.addItem("All results")
         content = QWidget()
         content.setProperty("kind", "ground")
         column = QVBoxLayout(content)
@@ -227,19 +159,14 @@ class SettingsDialog(ModalDialog):
         column.setSpacing(0)
         for section in sections_of(Settings):
             self._add(section, column)
-        column.addWidget(self.nothing)
         column.addStretch(1)
-        self._page.setWidgetResizable(True)
-        self._page.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        self._page.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
-        self._page.setWidget(content)
-        columns = QHBoxLayout()
-        columns.setSpacing(PADDING + GAP)
-        columns.addWidget(self.sections)
-        columns.addWidget(self._page, 1)
-        self.body.setContentsMargins(GAP, 0, 0, 0)
+        page = QScrollArea(widgetResizable=True)
+        page.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        page.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
+        page.setWidget(content)
+        self.body.setContentsMargins(PADDING, 0, 0, 0)
         self.body.addWidget(self.mistakes)
-        self.body.addLayout(columns, 1)
+        self.body.addWidget(page, 1)
         done = QPushButton("Done")
         done.clicked.connect(self.accept)
         self.open_file.setToolTip(str(self._settings.file.path))
@@ -247,56 +174,22 @@ class SettingsDialog(ModalDialog):
         hint = make_label("Changes apply immediately", kind="dim")
         # Enter finishes a number, and not the dialog.
         self.add_buttons(done, left=(self.open_file, hint), takes_enter=False)
-        find = QShortcut(QKeySequence(QKeySequence.StandardKey.Find), self)
-        find.activated.connect(self.search.setFocus)
-        self._filter("")
-        self.sections.currentRowChanged.connect(self._go_to)
-        self.search.setFocus()
 
     def _add(self, section: Section, column: QVBoxLayout) -> None:
-        self.sections.addItem(QListWidgetItem(section.title))
         heading = QWidget()
         words = QVBoxLayout(heading)
-        words.setContentsMargins(0, 6 if not self._headings else 14, 0, 6)
+        words.setContentsMargins(0, 14 if self.rows else 0, 0, 6)
         words.setSpacing(2)
         words.addWidget(make_label(section.title, kind="heading"))
         if section.about:
             words.addWidget(make_note(section.about))
         column.addWidget(heading)
-        self._headings[section.name] = heading
         for setting in section.settings:
             row = SettingRow(setting, self._settings.put, self._names_for(setting.path))
             self.rows[setting.path] = row
             column.addWidget(row)
             if setting.path in self._footers:
                 column.addWidget(self._footers[setting.path])
-
-
-_SELECTABLE: Final = Qt.ItemFlag.ItemIsEnabled | Qt.ItemFlag.ItemIsSelectable
-
-
-class _SectionDelegate(QStyledItemDelegate):
-    """Draws the name of a section, and how many results it has."""
-
-    def __init__(self, view: QListWidget) -> None:
-        super().__init__(view)
-        self._view = view
-
-    def sizeHint(self, _option: QStyleOptionViewItem, _index: Index) -> QSize:
-        """Return the preferred size."""
-        return QSize(0, _SECTION_PX)
-
-    def paint(self, painter: QPainter, option: QStyleOptionViewItem, index: Index) -> None:
-        """Draw a cell."""
-        theme, area = theme_of(self._view), QRectF(option.rect)
-        if option.state & QStyle.StateFlag.State_Selected:
-            draw_background(painter, area, theme.dialog_button)
-        is_empty = not index.flags() & Qt.ItemFlag.ItemIsEnabled
-        colour, middle = theme.text_tertiary if is_empty else theme.text, area.center().y()
-        draw_text(painter, QPointF(area.left() + 16, middle), str(index.data()), colour)
-        count = index.data(_COUNT)
-        if count:
-            draw_text_before(painter, QPointF(area.right() - 16, middle), str(count), theme.text_secondary)
 
 
 class AlertTest(QWidget):
@@ -337,11 +230,3 @@ def _reset_text(setting: Setting) -> str:
     if isinstance(default, int | float):
         return f"Reset to {with_unit(f'{default:g}', setting.unit)}"
     return "Reset to default"
-
-
-def _highlighted(text: str, typed: str) -> str:
-    """Return HTML in which the words that were typed are bold."""
-    words = "|".join(map(re.escape, typed.split()))
-    # Split before escaping, so that a word never matches inside an entity such as `&#x27;`.
-    parts = map(html.escape, re.split(f"({words})", text, flags=re.IGNORECASE) if words else [text])
-    return "".join(f'<span style="font-weight:600">{part}</span>' if at % 2 else part for at, part in enumerate(parts))

@@ -44,8 +44,6 @@ SHAPES: Final = {
     "next": '<path d="M3 3 10 8 3 13Z" fill="currentColor"/><path d="M12 3V13" stroke="currentColor" '
     'stroke-width="1.5"/>',
     "close": '<path d="M4 4 12 12M12 4 4 12" stroke="currentColor" stroke-width="1.2"/>',
-    "bell": '<path d="M3.5 11.5H12.5C11.5 10.5 11.4 9.5 11.4 7 11.4 4.6 10 3.2 8 3.2S4.6 4.6 4.6 7C4.6 9.5 4.5 10.5 '
-    '3.5 11.5ZM6.7 13.6H9.3" fill="none" stroke="currentColor" stroke-width="1.2"/>',
     "copy": '<path d="M5.5 5.5H13.5V13.5H5.5ZM10.5 5.5V2.5H2.5V10.5H5.5" fill="none" stroke="currentColor" '
     'stroke-width="1.2" stroke-linejoin="round"/>',
     "document": '<path d="M4 2H9.5L12.5 5V14H4ZM9.5 2V5H12.5" fill="none" stroke="currentColor" stroke-width="1.2"/>',

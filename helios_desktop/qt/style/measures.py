@@ -33,14 +33,13 @@ class Measures(NamedTuple):
     row: int = 26
     button: int = 30
     gutter: int = 144
-    rail: int = 56
     inspector: int = 440
     names: int = 112
 
 
 _SMALL: Final = Measures()
 _LARGE: Final = _SMALL._replace(headline=44, header=157)
-_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 64, 520, 130)
+_WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 520, 130)
 
 
 def measures_for(width: int) -> Measures:

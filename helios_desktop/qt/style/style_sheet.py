@@ -104,13 +104,9 @@ QTableView, QTreeView, QListView, QPlainTextEdit, QTextEdit {
     background: transparent; border: 2px solid transparent; gridline-color: ${hairline};
     selection-background-color: ${dialog_button}; selection-color: ${text};
 }
-QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus, QListView[kind="page"], QListView[kind="page"]:focus {
-    border: none;
-}
+QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus { border: none; }
 QAbstractItemView { outline: none; }
 QTableView[kind="ledger"]::item { padding: 0 6px; }
-QTreeView[kind="ledger"]::item { padding: 0 3px; }
-QTreeView[kind="ledger"]::item:selected { background: ${dialog_button}; color: ${text}; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
 QTableView[kind="timeline"], QTreeView[kind="timeline"], QListView[kind="timeline"] { border: none; }
 QPlainTextEdit[kind="preview"] { background: ${field}; border: 1px solid ${hairline}; border-radius: ${radius}px; }
@@ -121,7 +117,7 @@ QPushButton[kind="segment"] {
 QPushButton[kind="segment"]:hover { color: ${text}; }
 QPushButton[kind="segment"]:checked { background: ${dialog_button}; color: ${text}; font-weight: 600; }
 QPushButton[kind="segment"]:focus { border: 2px solid ${accent}; padding: 0 12px; min-height: 24px; }
-QDialog QTreeView[kind="ledger"]:focus, QDialog QTableView[kind="ledger"]:focus { border-color: transparent; }
+QDialog QTableView[kind="ledger"]:focus { border-color: transparent; }
 QScrollArea, QScrollArea > QWidget > QWidget[kind="ground"] { border: none; background: transparent; }
 QScrollArea > QWidget#qt_scrollarea_viewport { background: transparent; }
 QScrollBar:vertical { background: transparent; width: 8px; margin: 0; }
@@ -152,6 +148,9 @@ QListView[kind="field"]::item:selected { background: ${dialog_button}; color: ${
 QListView[kind="bare"], QListView[kind="bare"]:focus { border: none; }
 QListView[kind="bare"]::item { padding: 7px ${gap}px; border-radius: ${radius}px; }
 QListView[kind="bare"]::item:selected { background: ${dialog_button}; color: ${text}; }
+QFrame[kind="side"] { background: ${surface}; }
+QFrame[kind="banner"] { background: ${surface}; border-bottom: 1px solid ${hairline}; }
+QFrame[kind="well"] { background: ${field}; border: 1px solid ${field_line}; border-radius: ${radius}px; }
 QFrame[kind="scrim"] { background: ${scrim}; }
 QFrame[kind="failure"] { background: ${critical_fill}; border: none; border-radius: ${gap}px; }
 QFrame[kind="failure"] QLabel { color: ${on_critical_secondary}; }

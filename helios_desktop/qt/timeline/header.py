@@ -64,6 +64,8 @@ class TimelineHeader(QWidget):
         self._has_error = False
         self._is_typing = False
         self.filter = EventFilter()
+        self.new_incidents = 0
+        """How many of the incidents the user has not seen yet."""
         self.tabs = {
             Tab.TIMELINE: FlatButton("Timeline"),
             Tab.INCIDENTS: FlatButton("Incidents"),
@@ -128,7 +130,8 @@ class TimelineHeader(QWidget):
 
     def show_incidents(self, count: int) -> None:
         """Write the number of incidents into their tab."""
-        self.tabs[Tab.INCIDENTS].show_parts("Incidents", "", count_text(count))
+        new = f", {count_text(self.new_incidents)} new" if self.new_incidents else ""
+        self.tabs[Tab.INCIDENTS].show_parts("Incidents", "dot" if new else "", count_text(count) + new)
         self._show_filter()  # the first status says whether there are nodes or members
 
     def _apply(self, event_filter: EventFilter) -> None:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Final
 
-from PySide6.QtCore import QEvent, QPointF, QRectF, QSize, Qt, Signal
+from PySide6.QtCore import QPointF, QRectF, QSize, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QIcon, QKeyEvent, QPainter, QPaintEvent, QPen, QPixmap
 from PySide6.QtWidgets import (
     QButtonGroup,
@@ -19,7 +19,6 @@ from PySide6.QtWidgets import (
     QToolButton,
 )
 
-from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
 
 _TRACK: Final = QSize(32, 20)
@@ -140,27 +139,6 @@ def _swatch(colour: str) -> QIcon:
     pixmap = QPixmap(_SWATCH_PX, _SWATCH_PX)
     pixmap.fill(QColor(colour))
     return QIcon(pixmap)
-
-
-class ClearableField(QLineEdit):
-    """A search field with a magnifying glass and a clear button, in the colours of the theme."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        colour = theme_of(self).text_secondary
-        self._search_icon = self.addAction(line_icon("search", colour), self.ActionPosition.LeadingPosition)
-        self._clear_icon = self.addAction(line_icon("close", colour), self.ActionPosition.TrailingPosition)
-        self._clear_icon.triggered.connect(self.clear)
-        self._clear_icon.setVisible(False)
-        self.textChanged.connect(lambda text: self._clear_icon.setVisible(bool(text)))
-
-    def changeEvent(self, event: QEvent) -> None:
-        """Follow the theme."""
-        super().changeEvent(event)
-        if event.type() is QEvent.Type.PaletteChange:
-            colour = theme_of(self).text_secondary
-            self._search_icon.setIcon(line_icon("search", colour))
-            self._clear_icon.setIcon(line_icon("close", colour))
 
 
 class SearchField(QLineEdit):

@@ -101,15 +101,12 @@ def draw_paragraph(
     return float(len(lines) * step)
 
 
-def draw_label(
-    painter: QPainter, at: QPointF, text: str, colour: QColor, fill: QColor | None = None, px: int = SMALL
-) -> float:
+def draw_label(painter: QPainter, at: QPointF, text: str, colour: QColor, fill: QColor | None = None) -> float:
     """Write a word like PROD on `fill`, or with a line around it. Return where it ends."""
     if not text:
         return at.x()
-    font = ui_font(px, SEMIBOLD)
-    height = _LABEL_PX * px / SMALL
-    area = QRectF(at.x(), at.y() - height / 2, QFontMetricsF(font).horizontalAdvance(text) + px, height)
+    font = ui_font(SMALL, SEMIBOLD)
+    area = QRectF(at.x(), at.y() - _LABEL_PX / 2, QFontMetricsF(font).horizontalAdvance(text) + SMALL, _LABEL_PX)
     painter.save()
     painter.setRenderHint(QPainter.RenderHint.Antialiasing)
     if fill is None:

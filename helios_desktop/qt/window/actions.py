@@ -10,11 +10,10 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_data, needs_demo
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.panels import Panels
-from helios_desktop.qt.window.wall import WallDisplay
 
 
 def window_actions(
-    window: QWidget, panels: Panels, wall: WallDisplay, *, toggle_pause: Callable[[], None], go_live: Callable[[], None]
+    window: QWidget, panels: Panels, *, toggle_pause: Callable[[], None], go_live: Callable[[], None]
 ) -> Iterator[Action]:
     """Yield the actions that do not belong to one of the panels."""
     yield Action(
@@ -58,6 +57,15 @@ def window_actions(
         is_on=partial(side.is_open, "demo"),
         synonyms="demo chaos stop partition",
     )
+    yield Action(
+        "events.incidents",
+        "Show &incidents",
+        panels.timeline.header.tabs[Tab.INCIDENTS].click,
+        MenuSection.EVENTS,
+        "I",
+        needs=needs_data,
+        synonyms="alerts alarms notifications diff what changed",
+    )
     forwards, back = partial(_jump, panels, 1), partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
     yield Action("events.next", "&Next incident", forwards, MenuSection.EVENTS, "E", needs=needs_data, synonyms=words)
@@ -79,18 +87,7 @@ def window_actions(
         MenuSection.WINDOW,
         "F11",
         is_on=window.isFullScreen,
-        synonyms="kiosk",
-    )
-    yield Action(
-        "wall.show",
-        "&Wall display",
-        wall.toggle,
-        MenuSection.WINDOW,
-        "Shift+F11",
-        "Show the cluster in large type on the whole screen. Escape leaves it.",
-        needs=needs_data,
-        is_on=wall.isVisible,
-        synonyms="tv kiosk big screen dashboard",
+        synonyms="kiosk wall display tv",
     )
     yield Action("program.quit", "&Quit", partial(_close, window), MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
 

@@ -1,7 +1,7 @@
 """All open clusters side by side, the most severe first."""
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
 from PySide6.QtCore import QPointF, QRectF, Qt, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
@@ -55,19 +55,15 @@ from helios_desktop.qt.wording.connection_text import ProblemTracker, active_obs
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 from helios_desktop.qt.wording.tile_text import Tile, tiles_of
 
-if TYPE_CHECKING:
-    import numpy as np
-    import numpy.typing as npt
-
-COMMITS: Final = SeriesKey("commit_rate", "", "value")
-VALID_S: Final = 15.0
+_COMMITS: Final = SeriesKey("commit_rate", "", "value")
+_VALID_S: Final = 15.0
 """A rate is no longer current after three status messages are missing."""
 _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _MAX_INCIDENTS: Final = 30
 _INCIDENT_PX: Final = 26
-SPAN_S: Final = 900.0
+_SPAN_S: Final = 900.0
 _MIN_SPAN_S: Final = 120.0
-"""A graph shows the last `SPAN_S`, or less if there is less."""
+"""A graph shows the last `_SPAN_S`, or less if there is less."""
 _MAX_NODES: Final = 5
 _MIN_WIDTH_PX: Final = 360
 _GAP: Final = 8
@@ -143,10 +139,6 @@ class AllClusters(QWidget):
         """Share the width between the cards."""
         super().resizeEvent(event)
         self._place()
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the background."""
-        QPainter(self).fillRect(self.rect(), self._view.theme.background)
 
     def _list_incidents(self, opened: Sequence[OpenCluster]) -> None:
         incidents = (one for cluster in opened for one in incidents_of(cluster))
@@ -333,12 +325,12 @@ class ClusterCard(QAbstractButton):
         line = theme.on_critical_hairline if summary.level is Health.CRITICAL else theme.mark
         painter.fillRect(QRectF(graph.left(), graph.bottom(), graph.width(), 1), line)
         source = self._opened.monitor
-        series = None if source is None else source.series.get(COMMITS)
+        series = None if source is None else source.series.get(_COMMITS)
         if source is None or series is None or not len(series):
             return
         until = source.now_ns() / 1e9
         times, values = series.times_s, series.values
-        since = graph_start(times, until)
+        since = min(max(float(times[0]), until - _SPAN_S), until - _MIN_SPAN_S)
         first = int(times.searchsorted(since))
         top = round_axis_top(float(values[first:].max(initial=1.0)))
         samples = zip(times[first:].tolist(), values[first:].tolist(), strict=True)
@@ -373,21 +365,15 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
         health.level,
         headline_of(state, health, problem, now_ns),
         tuple(tiles_of(state, health, now_ns, view.times)),
-        current_commits(source, is_stopped=health.writes is Writes.STOPPED),
+        _current_commits(source, is_stopped=health.writes is Writes.STOPPED),
     )
 
 
-def graph_start(times_s: "npt.NDArray[np.float64]", until_s: float) -> float:
-    """Return the start time of a graph that ends at `until_s`, in seconds."""
-    first = float(times_s[0]) if len(times_s) else until_s
-    return min(max(first, until_s - SPAN_S), until_s - _MIN_SPAN_S)
-
-
-def current_commits(source: ClusterSource, *, is_stopped: bool) -> float | None:
+def _current_commits(source: ClusterSource, *, is_stopped: bool) -> float | None:
     """Return the entries that are committed per second now; None if that is unknown."""
     if is_stopped:
         return 0.0
-    series = source.series.get(COMMITS)
-    if series is None or not len(series) or source.now_ns() / 1e9 - series.last_s > VALID_S:
+    series = source.series.get(_COMMITS)
+    if series is None or not len(series) or source.now_ns() / 1e9 - series.last_s > _VALID_S:
         return None
     return float(series.values[-1])

@@ -5,9 +5,9 @@ import textwrap
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QPointF, Qt, QTimer, QUrl, Signal
-from PySide6.QtGui import QDesktopServices, QFont, QGuiApplication, QPainter, QPaintEvent
-from PySide6.QtWidgets import QHBoxLayout, QLabel, QLineEdit, QSizePolicy, QWidget
+from PySide6.QtCore import Qt, QTimer, QUrl, Signal
+from PySide6.QtGui import QDesktopServices, QFont, QGuiApplication
+from PySide6.QtWidgets import QFrame, QHBoxLayout, QLabel, QLineEdit, QSizePolicy
 
 from helios_desktop.core.cluster.state import observers_by_node
 from helios_desktop.core.journal.errors import UnsupportedSqliteError
@@ -20,7 +20,7 @@ from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.connect.targets import guess_gateways
-from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, draw_symbol
+from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
@@ -40,7 +40,7 @@ _WRITTEN_MS: Final = 20_000
 """How long a saved file is shown. It would hide a problem."""
 
 
-class Banner(QWidget):
+class Banner(QFrame):
     """Hidden if there is no problem, or if the header already shows it.
 
     The text does not change from one connection attempt to the next.
@@ -59,12 +59,12 @@ class Banner(QWidget):
         self._written: tuple[str, Path] | None = None
         self._written_timer = QTimer(self, singleShot=True, interval=_WRITTEN_MS)
         self._remarks: tuple[str, ...] = ()
-        self._level = Health.DEGRADED
         self._shown = ("", "")
         self._details = ""
         self._set_aside: Path | None = None
         self._only_gateway = ""
         self._dismissed: set[str] = set()
+        self._symbol = QLabel()
         self.label = QLabel()
         self.reconnect = FlatButton("Reconnect now")
         self.sign_in = FlatButton("Sign in")
@@ -129,9 +129,8 @@ class Banner(QWidget):
         if self._written is not None:
             sentence, path = self._written
             # Not every system has a program for recordings. They are in the list of recent ones instead.
-            self._show(
-                Health.HEALTHY, "", sentence, *[self.open_file] * (path.suffix != RECORDING_SUFFIX), self.dismiss
-            )
+            offered = (self.dismiss,) if path.suffix == RECORDING_SUFFIX else (self.open_file, self.dismiss)
+            self._show(Health.HEALTHY, "", sentence, *offered)
         elif self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
         elif self._remarks and problem is None:
@@ -153,7 +152,7 @@ class Banner(QWidget):
     def _show_remarks(self) -> None:
         first, *others = self._remarks
         more = textwrap.shorten(" ".join(others), _MAX_REMARKS_LENGTH, placeholder=" … The details have the rest.")
-        self._show(Health.UNKNOWN, first, more, self.dismiss)
+        self._show(Health.UNKNOWN, first, more, self.dismiss, symbol="document")
         self._details = "\n".join(self._remarks)
 
     def _find_problem(self) -> ConnectionProblem | None:
@@ -205,14 +204,15 @@ class Banner(QWidget):
         self._show(Health.UNKNOWN, cause, step, self.add, self.dismiss)
         return True
 
-    def _show(self, level: Health, cause: str, step: str, *offered: FlatButton) -> None:
+    def _show(self, level: Health, cause: str, step: str, *offered: FlatButton, symbol: str = "") -> None:
         theme = self._view.theme
-        self._level, self._shown, self._details = level, (cause, step), f"{cause}\n{step}".strip()
+        self._shown, self._details = (cause, step), f"{cause}\n{step}".strip()
         cause = self._view.names.shorten(cause)
         strong = f'<span style="color:{theme.text.name()};font-weight:500">{html.escape(cause)}</span>'
         text = f'{strong} <span style="color:{theme.text_secondary.name()}">{html.escape(step)}</span>'
         if text != self.label.text():
             self.label.setText(text)
+            self._symbol.setPixmap(line_icon(symbol or LEVEL_SYMBOLS[level], theme.level_colour(level)).pixmap(ICON_PX))
             self.setAccessibleName(f"{cause} {step}".strip())
         for button in (self.reconnect, self.sign_in, self.add, self.open_file, self.dismiss):
             button.setVisible(button in offered)
@@ -221,16 +221,6 @@ class Banner(QWidget):
         for button in self._buttons:
             button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
         self.show()
-        self.update()
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the background and the symbol."""
-        painter, theme = QPainter(self), self._view.theme
-        painter.fillRect(self.rect(), theme.surface)
-        painter.fillRect(0, self.height() - 1, self.width(), 1, theme.hairline)
-        symbol, colour = LEVEL_SYMBOLS[self._level], theme.level_colour(self._level)
-        symbol = "document" if self._level is Health.UNKNOWN and self._remarks and not self._notice else symbol
-        draw_symbol(painter, symbol, QPointF(MARGIN + ICON_PX / 2, self.height() / 2), colour)
 
     def _dismiss(self) -> None:
         if self._written is not None:
@@ -244,6 +234,7 @@ class Banner(QWidget):
         self.refresh()
 
     def _build(self) -> None:
+        self.setProperty("kind", "banner")
         self.label.setTextFormat(Qt.TextFormat.RichText)
         self.label.setWordWrap(True)
         self.label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
@@ -259,8 +250,9 @@ class Banner(QWidget):
         self._written_timer.timeout.connect(self._hide_written)
         self.dismiss.clicked.connect(self._dismiss)
         row = QHBoxLayout(self)
-        row.setContentsMargins(MARGIN + ICON_PX + PADDING, 5, MARGIN, 5)
+        row.setContentsMargins(MARGIN, 5, MARGIN, 4)
         row.setSpacing(PADDING)
+        row.addWidget(self._symbol)
         row.addWidget(self.label, 1)
         row.addWidget(self.addresses)
         for button in self._buttons:

@@ -5,8 +5,8 @@ from functools import partial
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import QRectF, QSize, Qt
-from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent, QPen
-from PySide6.QtWidgets import QAbstractButton, QGridLayout, QSizePolicy, QVBoxLayout, QWidget
+from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
+from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
 from helios_desktop.core.cluster.state import ClusterState, observers_by_node
@@ -72,7 +72,8 @@ class DemoPanel(QWidget):
         self.address = make_note(kind="")
         self._headings = [make_label(font=ui_font(weight=QFont.Weight.DemiBold)) for _heading in range(2)]
         self._hint = make_label("Other clients can connect to it:")
-        self._choice = _Frame(view)
+        self._choice = QFrame()
+        self._choice.setProperty("kind", "well")
         self._node_grid, self._grid = QGridLayout(self._choice), QGridLayout()
         self.leader = FlatButton()
         """For the headline band: stops the leader, or starts a node that is stopped."""
@@ -260,22 +261,6 @@ class DemoPanel(QWidget):
         row = self._grid.rowCount() - (half == 2)
         width = _COLUMNS // 2 if half else _COLUMNS
         self._grid.addWidget(button, row, width if half == 2 else 0, 1, width)
-
-
-class _Frame(QWidget):
-    """The border around the buttons that select a node."""
-
-    def __init__(self, view: ViewContext) -> None:
-        super().__init__()
-        self._view = view
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw a field."""
-        painter, theme = QPainter(self), self._view.theme
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        painter.setPen(QPen(theme.field_line, 1))
-        painter.setBrush(theme.field)
-        painter.drawRoundedRect(QRectF(self.rect()).adjusted(0.5, 0.5, -0.5, -0.5), 6, 6)
 
 
 class FaultButton(QAbstractButton):

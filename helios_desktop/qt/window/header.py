@@ -20,7 +20,6 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of, opened_recording
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
-from helios_desktop.qt.alerts.bell import AlertBell
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import BODY, SMALL
@@ -74,6 +73,8 @@ class Header(QWidget):
         self._level = Health.UNKNOWN
         self._has_replay_bar = False
         self.cluster = FlatButton(opens=True)
+        self.alerts_elsewhere = 0
+        """The number of open alerts of the clusters that are not shown. It is written beside the name."""
         self.badge = _Badge()
         self.insecure = _Badge()
         """Shown for as long as certificates are not verified."""
@@ -87,7 +88,6 @@ class Header(QWidget):
         """Shows the connections; while the past is shown, the health of the live cluster."""
         self.range = FlatButton(opens=True)
         self.pause = FlatButton()
-        self.bell = AlertBell(view)
         self.search = FlatButton("Search", "search", "Ctrl K")
         self.subscriptions = SubscriptionsButton(view)
         self.turn_on = FlatButton("Turn on")
@@ -195,10 +195,11 @@ class Header(QWidget):
         view, source = self._view, self._view.source
         if source is None:
             return
-        self.cluster.show_parts(source.config.name, "")
         show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
         environment = environment_of(source)
         is_wide = self.width() >= _WORDS_FROM_PX
+        elsewhere = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
+        self.cluster.show_parts(source.config.name, "", elsewhere)
         warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
         self.insecure.show_text(
             warning if source.config.skips_verify else "", view.theme.warning, view.theme.background
@@ -392,7 +393,7 @@ class Header(QWidget):
         row.addWidget(self.time)
         row.addWidget(self.domain, 1)
         row.setSpacing(PADDING)
-        for control in (self.live, self.range, self.pause, self.bell, self.search, self.subscriptions):
+        for control in (self.live, self.range, self.pause, self.search, self.subscriptions):
             row.addWidget(control)
         for button in self._actions:
             button.setParent(self)

@@ -1,18 +1,18 @@
 """The main window: creates its parts, connects them, and passes actions on to the monitor and the application."""
 
 import asyncio
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QSettings, Qt
+from PySide6.QtCore import QSettings, Qt, Signal
 from PySide6.QtGui import QCloseEvent, QDragEnterEvent, QDropEvent, QKeyEvent
 from PySide6.QtWidgets import (
     QAbstractButton,
     QApplication,
     QDialog,
-    QHBoxLayout,
     QMainWindow,
     QStackedWidget,
     QVBoxLayout,
@@ -30,7 +30,7 @@ from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import LinkError, address_in
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import ClusterAlert
-from helios_desktop.qt.clusters.open_clusters import ClusterMenu, Rail
+from helios_desktop.qt.clusters.open_clusters import ClusterMenu
 from helios_desktop.qt.commands.actions import Action, ActionContext
 from helios_desktop.qt.commands.command_controller import CommandController
 from helios_desktop.qt.commands.palette_entries import (
@@ -56,7 +56,6 @@ from helios_desktop.qt.window.incident_controller import IncidentController
 from helios_desktop.qt.window.layout import MINIMUM, restore_geometry, save_geometry, tab_stops, window_title
 from helios_desktop.qt.window.panels import Panels
 from helios_desktop.qt.window.start_controller import StartController
-from helios_desktop.qt.window.wall import WallDisplay
 
 ORGANISATION: Final = "helios-desktop"
 
@@ -73,6 +72,9 @@ class MainWindow(QMainWindow):
     user chooses one.
     """
 
+    incidents_seen = Signal(object)
+    """The user has opened *Incidents*, or an incident, of this `OpenCluster`."""
+
     def __init__(
         self,
         host: AppInterface,
@@ -86,7 +88,7 @@ class MainWindow(QMainWindow):
         self._live: Monitor | None = None
         self._shown: ClusterSource | None = None
         self._subscriptions = ExitStack()
-        self._open_alerts = 0
+        self._alerts: Sequence[ClusterAlert] = ()
         self._closed = asyncio.Event()
         self._tasks = Tasks()
         self.pacer = Pacer(self, self._can_wait)
@@ -99,8 +101,6 @@ class MainWindow(QMainWindow):
         )
         self.start_page = self._start_controller.page
         self.all_clusters = AllClusters(self.view, host)
-        self.rail = Rail(self.view, host)
-        self.wall = WallDisplay(self, self.view)
         self.panels = Panels(self.view, settings, self._tasks)
         self.pages = QStackedWidget()
         self._central = QWidget()
@@ -113,11 +113,14 @@ class MainWindow(QMainWindow):
             list_saved_clusters=self._list_saved_clusters,
         )
         self.clusters = ClusterMenu(
-            host, self._connect_controller, self._tasks, show=self.show_cluster, show_all=self.show_all_clusters
+            host,
+            self._connect_controller,
+            self._tasks,
+            show=self.show_cluster,
+            show_all=self.show_all_clusters,
+            show_saved=self.show_start_page,
         )
-        self.settings_controller = SettingsController(
-            host, self, self._tasks, theme, self._connect_controller, self._list_saved_clusters, self.say
-        )
+        self.settings_controller = SettingsController(host.settings, self, self._tasks, self._names_for, self.say)
         self.questions = self._connect_controller.questions
         self._connection_actions = ConnectionActions(self._connect_controller, self.pacer.refresh)
         self.history_controller = HistoryController(
@@ -191,10 +194,26 @@ class MainWindow(QMainWindow):
         self.panels.banner.say(sentence)
 
     def show_alerts(self, alerts: Sequence[ClusterAlert]) -> None:
-        """Show the alerts at the bell, and their number in the title."""
-        self.panels.header.bell.show_alerts(alerts)
-        self._open_alerts = sum(one.is_open for one in alerts)
+        """Show the number of open alerts in the title, and that of new incidents at *Incidents* and in the menu."""
+        self._alerts = alerts
+        self._count_alerts()
+        self.pacer.request_refresh()
+
+    def _count_alerts(self) -> None:
+        shown = self._shown_cluster
+        unseen = self.clusters.unseen = Counter(alert.opened for alert in self._alerts if alert.is_new)
+        self.panels.timeline.header.new_incidents = 0 if shown is None else unseen[shown]
+        self.panels.header.alerts_elsewhere = sum(alert.is_open for alert in self._alerts if alert.opened is not shown)
         self._show_title()
+
+    @property
+    def _shown_cluster(self) -> OpenCluster | None:
+        """The open cluster whose present or past is shown; None while a recording from a file is shown."""
+        return None if opened_recording(self._shown, self._live) else self._host.shown
+
+    def _mark_incidents_seen(self) -> None:
+        if self._shown_cluster is not None:
+            self.incidents_seen.emit(self._shown_cluster)
 
     def go_to_alert(self, alert: ClusterAlert) -> None:
         """Show the cluster of an alert, and its incident or event."""
@@ -202,10 +221,12 @@ class MainWindow(QMainWindow):
             self.show_cluster(alert.opened)
         else:
             self._go_to_event(alert.opened, alert.event)
+        self._mark_incidents_seen()
 
     def show_incident(self, incident: Incident) -> None:
         """Show an incident of the shown cluster or recording. Parts of the window emit `view.incident_requested`."""
         self.incidents.show(incident)
+        self._mark_incidents_seen()
 
     def show_cluster(self, opened: OpenCluster) -> None:
         """Show one of the open clusters."""
@@ -231,15 +252,18 @@ class MainWindow(QMainWindow):
         else:
             self.pages.setCurrentWidget(self.all_clusters)
             self.panels.header.hide()
-            self.rail.has_page = False
             self.pacer.refresh()
+
+    def show_start_page(self) -> None:
+        """Show the start page with the saved clusters. The open clusters stay open."""
+        self.pages.setCurrentWidget(self.start_page)
+        self.panels.header.hide()
+        self.start_page.take_focus()
 
     def show_page(self) -> None:
         """Show the page of the cluster, or the start page."""
         self.pages.setCurrentWidget(self.start_page if self._shown is None else self.panels)
         self.panels.header.setVisible(self._shown is not None)
-        self.rail.has_page = True
-        self.rail.refresh()
 
     def sign_in(self, config: ClusterConfig) -> None:
         """Ask for the credentials of a cluster, and then show it."""
@@ -305,7 +329,7 @@ class MainWindow(QMainWindow):
         self.panels.timeline.set_instant(None if replay is None else replay.now_ns())
         self._list_saved_clusters()
         self.show_page()
-        self._show_title()
+        self._count_alerts()
         # Nothing has the focus at first, so that Space pauses the view; Tab goes to the first control.
         # If the user is in the history bar, it keeps the focus.
         if not self.history_controller.history.hasFocus() or source is None:
@@ -322,7 +346,7 @@ class MainWindow(QMainWindow):
         return self.pages.currentWidget() is self.panels and self.view.is_calm and not is_list
 
     def _show_title(self) -> None:
-        self.setWindowTitle(window_title(self._shown, self._open_alerts))
+        self.setWindowTitle(window_title(self._shown, sum(alert.is_open for alert in self._alerts)))
 
     # Pause and replay
 
@@ -347,8 +371,8 @@ class MainWindow(QMainWindow):
         self.pacer.refresh()
 
     def toggle_pause(self) -> None:
-        """Pause or resume the view or the replay, unless the page with all clusters or the wall display covers it."""
-        if self.pages.currentWidget() is self.all_clusters or self.wall.isVisible():
+        """Pause or resume the view or the replay, unless another page covers it."""
+        if self.pages.currentWidget() is not self.panels:
             return
         if self.history_controller.replay is not None:
             self.history_controller.replay_controller.toggle_play()
@@ -392,6 +416,8 @@ class MainWindow(QMainWindow):
         focused = QApplication.focusWidget()
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and isinstance(focused, QAbstractButton):
             focused.click()
+        elif event.key() == Qt.Key.Key_Escape and self.pages.currentWidget() is not self.panels:
+            self.show_page()
         elif event.key() == Qt.Key.Key_Escape and self.view.is_past_incident:
             if opened_recording(self._shown, self._live) is None:
                 self.go_live()
@@ -417,7 +443,7 @@ class MainWindow(QMainWindow):
     def parts(self) -> tuple[QWidget, ...]:
         """Everything in the window, in reading order."""
         panels = self.panels
-        above = (self.rail, panels.header, panels.banner, self.start_page, self.all_clusters)
+        above = (panels.header, panels.banner, self.start_page, self.all_clusters)
         return (*above, *panels.in_order)
 
     def dragEnterEvent(self, event: QDragEnterEvent) -> None:
@@ -439,13 +465,11 @@ class MainWindow(QMainWindow):
         self._start_controller.show_saved_clusters(saved_clusters, problem)
         self.clusters.saved = saved_clusters
         self.command_controller.show_saved_clusters(saved_clusters)
-        self.settings_controller.refresh()
 
     def _apply_theme(self, theme: Theme) -> None:
         apply_style_sheet(self, theme)
         self.view.set_appearance(theme, self.view.times)
-        for part in (self.settings_controller, self.command_controller):
-            part.set_theme(theme)
+        self.command_controller.palette.set_theme(theme)
         self.pacer.refresh()
 
     def _names_for(self, setting: tuple[str, ...]) -> Mapping[str, str]:
@@ -467,12 +491,9 @@ class MainWindow(QMainWindow):
         central = self._central
         central.setFocusPolicy(Qt.FocusPolicy.ClickFocus)
         central.setAccessibleName("Overview")
-        row, column = QHBoxLayout(central), QVBoxLayout()
-        for layout in (row, column):
-            layout.setContentsMargins(0, 0, 0, 0)
-            layout.setSpacing(0)
-        row.addWidget(self.rail)
-        row.addLayout(column, 1)
+        column = QVBoxLayout(central)
+        column.setContentsMargins(0, 0, 0, 0)
+        column.setSpacing(0)
         for above in (self.panels.header, self.panels.banner):
             column.addWidget(above)
         column.addWidget(self.pages, 1)
@@ -486,7 +507,6 @@ class MainWindow(QMainWindow):
         self.appearance.times_changed.connect(self._apply_time_style)
         self.appearance.failed.connect(self.say)
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
-        self.settings_controller.names_for = self._names_for
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
         self.view.incident_requested.connect(self.show_incident)
         self.history_controller.history.incidents = self.panels.timeline.incidents.known
@@ -507,9 +527,9 @@ class MainWindow(QMainWindow):
             self.commands.explain(part.search, "palette.open")
         self.all_clusters.cluster.clicked.connect(self._open_menu)
         self.all_clusters.event_chosen.connect(self._go_to_event)
-        for listed in (self.all_clusters, self.rail):
-            listed.chosen.connect(self.show_cluster)
-        self.rail.add.clicked.connect(self._connect_controller.ask)
+        self.all_clusters.chosen.connect(self.show_cluster)
+        self.start_page.back.clicked.connect(self.show_page)
+        self.panels.timeline.header.tabs[Tab.INCIDENTS].clicked.connect(self._mark_incidents_seen)
         self._start_controller.connect_signals(
             self._connect_controller, self.history_controller.replay_controller, self.settings_controller
         )
@@ -522,8 +542,6 @@ class MainWindow(QMainWindow):
         self.pacer.add(self.panels, self.history_controller.history.refresh)
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
-        self.pacer.add(self._central, self.rail.refresh)
-        self.pacer.add(self.wall, self.wall.refresh)
         self.pacer.add(self, self._show_title)
 
     def _all_actions(self) -> tuple[Action, ...]:
@@ -538,9 +556,8 @@ class MainWindow(QMainWindow):
             *self.appearance.create_actions(),
             *self.settings_controller.create_actions(),
             *self.clusters.create_actions(),
-            *self.panels.header.bell.create_actions(),
             *self.panels.header.subscriptions.create_actions(),
-            *window_actions(self, self.panels, self.wall, toggle_pause=self.toggle_pause, go_live=self.go_live),
+            *window_actions(self, self.panels, toggle_pause=self.toggle_pause, go_live=self.go_live),
         )
 
     def _sources(self) -> tuple[Source, ...]:

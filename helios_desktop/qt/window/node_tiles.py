@@ -176,7 +176,7 @@ class NodeTile(QAbstractButton):
     def _place_links(self) -> None:
         lines, px = self._lines, self._measures.body
         values = zip(self.tile.values, self._columns, strict=True)
-        lefts = {value.label: left for value, left in values if value.text == TURNED_OFF and len(lines) > 1}
+        lefts = {value.label: left for value, left in values if value.is_off and len(lines) > 1}
         for label in lefts.keys() - self.links.keys():
             self.links[label] = _TurnedOffLink(self, self._view)
             self.links[label].setAccessibleName(f"{label} of {self.tile.node}: turned off")
@@ -209,11 +209,11 @@ class NodeTile(QAbstractButton):
         if background is not None:
             draw_background(painter, QRectF(self.rect()), background, 8)
         draw_symbol(painter, tile.symbol, QPointF(OUTDENT + 8, lines[0]), symbol_colour)
-        words = [self._draw_title(painter, name, state), tile.cause]
+        unwritten_state = self._draw_title(painter, name, state)
         if len(lines) > 1 and tile.values:
             self._draw_values(painter)
         elif len(lines) > 1:
-            self._draw_cause(painter, SEPARATOR.join(filter(None, words)), cause)
+            self._draw_cause(painter, list(filter(None, (unwritten_state, *tile.cause_parts))), cause)
         if view.node == tile.node:
             painter.fillRect(QRectF(OUTDENT, self.height() - 3, self.width() - 2 * OUTDENT, 3), name)
         draw_focus(painter, self, theme, 8)
@@ -236,14 +236,14 @@ class NodeTile(QAbstractButton):
             draw_text(painter, QPointF(end, middle + (size < px)), tile.note, self._view.theme.text_tertiary, size)
         return ""
 
-    def _draw_cause(self, painter: QPainter, text: str, colour: QColor) -> None:
+    def _draw_cause(self, painter: QPainter, parts: list[str], colour: QColor) -> None:
         """Draw it in one line, or in two if it is too long."""
         px, room, (_title, first, second) = self._measures.body, self.width() - _LEFT - _GAP, self._lines
-        head, _separator, rest = text.partition(SEPARATOR)
+        text, rest = SEPARATOR.join(parts), SEPARATOR.join(parts[1:])
         if measure_text(text, px) <= room:
             draw_text(painter, QPointF(_LEFT, (first + second) / 2), text, colour, px)
-        elif rest and measure_text(head, px) <= room:
-            draw_text(painter, QPointF(_LEFT, first), head, colour, px)
+        elif rest and measure_text(parts[0], px) <= room:
+            draw_text(painter, QPointF(_LEFT, first), parts[0], colour, px)
             draw_text(painter, QPointF(_LEFT, second), rest, colour, px, width=room)
         else:
             draw_paragraph(painter, QRectF(_LEFT, first - 0.8 * px, room, 0), text, colour, px, max_lines=2)
@@ -253,7 +253,7 @@ class NodeTile(QAbstractButton):
         for value, left in zip(self.tile.values, self._columns, strict=True):
             room = self.width() - left
             draw_text(painter, QPointF(left, labels), value.label, theme.text_tertiary, measures.axis, width=room)
-            if value.text != TURNED_OFF:
+            if not value.is_off:
                 ink = theme.text_tertiary if value.is_old else theme.text
                 draw_text(painter, QPointF(left, values), value.text, ink, measures.body, MEDIUM, room)
 

@@ -3,8 +3,8 @@
 from typing import Final
 
 from PySide6.QtCore import QSettings, Qt, Signal
-from PySide6.QtGui import QFont, QHideEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
-from PySide6.QtWidgets import QApplication, QHBoxLayout, QStackedWidget, QVBoxLayout, QWidget
+from PySide6.QtGui import QFont, QHideEvent, QKeyEvent, QMouseEvent, QResizeEvent
+from PySide6.QtWidgets import QApplication, QFrame, QHBoxLayout, QStackedWidget, QVBoxLayout, QWidget
 
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.style.measures import MARGIN, measures_for
@@ -24,7 +24,7 @@ _EDGE_PX: Final = 5
 _SETTING: Final = "inspector/width"
 
 
-class SidePanel(QWidget):
+class SidePanel(QFrame):
     """Hidden until a page is opened. `add` the pages first. The left edge can be dragged, and the width is kept.
 
     beside: hidden while the panel is open in a window that is too narrow for both
@@ -119,10 +119,6 @@ class SidePanel(QWidget):
         super().resizeEvent(event)
         self._edge.setFixedHeight(self.height())
 
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the background."""
-        QPainter(self).fillRect(self.rect(), self._view.theme.surface)
-
     def _drag(self, left: int) -> None:
         """Move the left edge by `left` pixels."""
         if not isinstance(self._stack.currentWidget(), DemoPanel):
@@ -130,6 +126,7 @@ class SidePanel(QWidget):
             self.fit_to_window(self.window().width())
 
     def _build(self) -> None:
+        self.setProperty("kind", "side")
         self.setAccessibleName("Details")
         self.close_.setAccessibleName("Close")
         self.close_.clicked.connect(self.close_page)

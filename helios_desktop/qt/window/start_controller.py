@@ -2,13 +2,14 @@
 
 import tempfile
 import time
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from functools import partial
 from pathlib import Path
 
+from msgspec.structs import replace
 from PySide6.QtCore import QSettings
 
-from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, Trash
 from helios_desktop.core.journal.errors import FAILURES, reason_of
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.system.tasks import Tasks
@@ -27,7 +28,7 @@ class StartController:
     """Owns `page`. Call `close` when the window is closed.
 
     say:           shows an error
-    list_saved_clusters: called after the clusters that wait for the user have changed
+    list_saved_clusters: called after the saved clusters, or those that wait for the user, have changed
     """
 
     def __init__(
@@ -46,6 +47,7 @@ class StartController:
         self._say = say
         self._list_saved_clusters = list_saved_clusters
         self._waiting = host.waiting
+        self._trash = Trash(host.saved_clusters, host.secrets)
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self.page = StartPage(view, settings, tasks, host.journal_of)
 
@@ -62,6 +64,9 @@ class StartController:
         page.saved_cluster_requested.connect(connect_controller.open_saved)
         page.all_requested.connect(connect_controller.open_all)
         page.edit_requested.connect(connect_controller.edit)
+        page.duplicate_requested.connect(lambda saved_cluster: self._change(partial(self._duplicate, saved_cluster)))
+        page.remove_requested.connect(lambda saved_cluster: self._change(partial(self._trash.remove, saved_cluster)))
+        page.undo.clicked.connect(lambda: self._change(self._trash.undo))
         page.discard_requested.connect(self._discard)
         page.recording_requested.connect(replay_controller.ask)
         page.file_requested.connect(replay_controller.open)
@@ -93,6 +98,27 @@ class StartController:
         """Delete the example."""
         if self._example is not None:
             self._example.cleanup()
+
+    def _change(self, change: Callable[[], Awaitable[None]]) -> None:
+        """Change the saved clusters in a task, since the keyring can be slow. Show the result, or the error."""
+
+        async def run() -> None:
+            try:
+                await change()
+            except SavedClusterError as error:
+                self._say(str(error))
+            self._list_saved_clusters()
+            self.page.offer_undo(self._trash.last)
+
+        self._tasks.start(run())
+
+    async def _duplicate(self, saved_cluster: SavedCluster) -> None:
+        saved_clusters = self._host.saved_clusters
+        names = {other.name.casefold() for other in saved_clusters.list()}
+        number = 2
+        while (name := f"{saved_cluster.name} ({number})").casefold() in names:
+            number += 1
+        saved_clusters.save(replace(saved_cluster, id=saved_clusters.new_id(name), name=name))
 
     def _discard(self, saved_cluster: SavedCluster) -> None:
         self._host.discard(saved_cluster)

@@ -6,8 +6,8 @@ from functools import partial
 from pathlib import Path
 from typing import Final, Literal
 
-from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, Signal
-from PySide6.QtGui import QPainter, QPaintEvent, QResizeEvent, QShowEvent
+from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, QSize, Signal
+from PySide6.QtGui import QKeySequence, QPainter, QPaintEvent, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import QHBoxLayout, QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -35,14 +35,11 @@ from helios_desktop.qt.widgets.painting import (
     enlarge,
     scale_of,
 )
-from helios_desktop.qt.window.example import MIN_HEIGHT, Example
 from helios_desktop.qt.window.layout import scroll_area
 
 _TOP_PX: Final = 10
 """Between the headline's area and what is below it, as on the page of a cluster."""
 _SMALL_CHOICE_PX: Final = 88
-_EXAMPLE_PX: Final = 412
-_MAX_GAP: Final = 83
 _BUTTON_PX: Final = 30
 
 
@@ -62,6 +59,10 @@ class StartPage(QWidget):
     """A `SavedCluster` was chosen."""
     edit_requested = Signal(object)
     """The user wants to edit this `SavedCluster`."""
+    duplicate_requested = Signal(object)
+    """The user wants a copy of this `SavedCluster`."""
+    remove_requested = Signal(object)
+    """The user wants to remove this `SavedCluster`."""
     discard_requested = Signal(object)
     """The user does not want to restore this `SavedCluster` of the last session."""
     file_requested = Signal(object)
@@ -80,6 +81,9 @@ class StartPage(QWidget):
         self.settings = FlatButton("Settings", "settings")
         self.search = FlatButton("Search", "search", "Ctrl K")
         self.connect_all = FlatButton("Connect to all")
+        self.undo = FlatButton()
+        self.back = FlatButton()
+        """Leads back to the cluster or recording that is open behind this page."""
         self.demo = StartChoice(
             view,
             ("play", "Try the demo", "Start demo"),
@@ -99,7 +103,7 @@ class StartPage(QWidget):
             "Replay a .helios file that someone sent you. Or drop it on this window.",
             "A .helios file. Or drop it on this window.",
         )
-        self.example = Example(view)
+        self.example = FlatButton("Open an example", "play", "A recording of a real etcd whose disk becomes slow")
         self.problem = make_note(kind="problem")
         self.saved_clusters: list[SavedClusterRow] = []
         self.recordings: list[RecordingRow] = []
@@ -116,7 +120,7 @@ class StartPage(QWidget):
         if self._demo_signs:
             return "Starting the demo…", "Simulating its first ten minutes."
         if self.saved_clusters:
-            return "Saved clusters", "You are not connected. Each cluster shows its last known state."
+            return "Saved clusters", "Each cluster shows its last known state."
         sentence = "See its status, its latency and its events. Start with the demo, or with your own cluster."
         return "Watch a Helios cluster", sentence
 
@@ -126,13 +130,19 @@ class StartPage(QWidget):
             self._demo_signs ^= {sign}
             self._arrange()
 
+    def offer_undo(self, removed: SavedCluster | None) -> None:
+        """Offer to restore the cluster that was removed last; None if there is none."""
+        self.undo.show_parts("" if removed is None else f"Undo: remove “{removed.name}”", "")
+        self.undo.setShortcut(QKeySequence(QKeySequence.StandardKey.Undo))  # a new text resets it
+        self._place()
+
     def take_focus(self) -> None:
         """Give the focus to the default choice."""
         (self.saved_clusters[0] if self.saved_clusters else self.demo).setFocus()
 
     def set_busy(self, is_busy: bool) -> None:
         """Disable all choices while one is being carried out."""
-        for button in (*self._choices, self.connect_all, self.example.replay, *self.saved_clusters, *self.recordings):
+        for button in (*self._choices, self.connect_all, self.example, *self.saved_clusters, *self.recordings):
             button.setEnabled(not is_busy)
 
     def show_saved_clusters(
@@ -157,6 +167,7 @@ class StartPage(QWidget):
             )
             row.clicked.connect(partial(self._choose, saved_cluster))
             row.customContextMenuRequested.connect(partial(self._open_menu, row))
+            row.remove_requested.connect(partial(self.remove_requested.emit, saved_cluster))
             self._rows.insertWidget(number, row)
             self.saved_clusters.append(row)
         show_text(self.problem, problem)
@@ -171,13 +182,18 @@ class StartPage(QWidget):
         theme = self._view.theme
         for button in (self.settings, self.search):
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
-        self.connect_all.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.surface)
+        for button in self._headline_buttons:
+            button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.surface)
+        self.example.set_colours(theme.text, theme.text_secondary, theme.accent)
         self._open.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
         self.update()
 
     def showEvent(self, event: QShowEvent) -> None:
         """Read the histories again: a cluster may just have been closed."""
         super().showEvent(event)
+        source = self._view.source
+        self.back.show_parts("" if source is None else f"Back to {source.config.name}", "", "Esc")
+        self._place()
         self._tasks.start(self._read_histories())
         self._tasks.start(self._read_recordings())
 
@@ -235,6 +251,11 @@ class StartPage(QWidget):
     def _choices(self) -> tuple["StartChoice", ...]:
         return self.demo, self.connect_, self.recording
 
+    @property
+    def _headline_buttons(self) -> tuple[FlatButton, ...]:
+        """The buttons beside the headline, from right to left."""
+        return self.back, self.connect_all, self.undo
+
     def _choose(self, saved_cluster: SavedCluster, _is_checked: bool = False) -> None:
         self.saved_cluster_requested.emit(saved_cluster)
 
@@ -248,6 +269,8 @@ class StartPage(QWidget):
         menu.addAction("Connect", row.click)
         if row.saved_cluster.id:
             menu.addAction("Edit…", partial(self.edit_requested.emit, row.saved_cluster))
+            menu.addAction("Duplicate", partial(self.duplicate_requested.emit, row.saved_cluster))
+            menu.addAction("Remove", partial(self.remove_requested.emit, row.saved_cluster))
         if row.needs_login:
             menu.addAction("Do not restore this cluster", partial(self.discard_requested.emit, row.saved_cluster))
         return menu
@@ -275,8 +298,14 @@ class StartPage(QWidget):
                 right - size.width(), (measures.top_bar - size.height()) // 2, size.width(), size.height()
             )
             right -= size.width() + 14
-        size = self.connect_all.sizeHint()
-        self.connect_all.setGeometry(width - MARGIN - size.width(), measures.top_bar + 22, size.width(), size.height())
+        right = width - MARGIN
+        for button in (self.back, self.undo):
+            button.setVisible(bool(button.text()))
+        for button in self._headline_buttons:
+            if not button.isHidden():
+                size = button.sizeHint().boundedTo(QSize(width // 4, _BUTTON_PX))
+                button.setGeometry(right - size.width(), measures.top_bar + 8, size.width(), size.height())
+                right -= size.width() + PADDING
         top = measures.header + _TOP_PX
         self.problem.setVisible(bool(self.problem.text()))
         self.problem.setGeometry(MARGIN, measures.header - 42, width - 2 * MARGIN, 36)
@@ -299,22 +328,21 @@ class StartPage(QWidget):
         if has_saved:
             self._scroll.setGeometry(0, top, width, y - top - 8)
         else:
-            top += tall
-            if self.recordings:
-                room = min(self._content.sizeHint().height(), height - top)
-                self._scroll.setGeometry(0, top + 24, width, room)
-                top += room + 24
-            wanted = max(_EXAMPLE_PX, height // 2)
-            top += min(_MAX_GAP, max(12, height - top - wanted))
-            self.example.setGeometry(0, top, width, min(wanted, height - top - 8))
-        self.example.setVisible(not (has_saved or self._demo_signs) and height - top >= MIN_HEIGHT)
+            top += tall + 2 * MARGIN
+            size = self.example.sizeHint()
+            self.example.setGeometry(MARGIN - PADDING, top, size.width(), size.height())
+            top += size.height()
+            self._scroll.setGeometry(0, top, width, height - top)
+        self.example.setVisible(not (has_saved or self._demo_signs))
 
     def _build(self) -> None:
-        for part in (self.settings, self.search, self.connect_all, self.problem, self._scroll, self.example):
+        for part in (self.settings, self.search, *self._headline_buttons, self.problem, self._scroll, self.example):
             part.setParent(self)
         for choice in self._choices:
             choice.setParent(self)
-        self.connect_all.set_font_size(13, MEDIUM)
+        for button in (*self._headline_buttons, self.example):
+            button.set_font_size(13, MEDIUM)
+            button.allow_shrinking(_BUTTON_PX)
         head = QHBoxLayout(self._files_head)
         head.setContentsMargins(MARGIN, 20, MARGIN - PADDING, 0)
         head.addWidget(make_label("Recordings", kind="heading"), 1)
@@ -338,7 +366,7 @@ class StartPage(QWidget):
         self.connect_.clicked.connect(self.connect_requested)
         for button in (self.recording, self._open):
             button.clicked.connect(self.recording_requested)
-        self.example.replay.clicked.connect(self.example_requested)
+        self.example.clicked.connect(self.example_requested)
         self.connect_all.clicked.connect(
             lambda: self.all_requested.emit(tuple(row.saved_cluster for row in self.saved_clusters))
         )

@@ -12,24 +12,9 @@ from helios_desktop.core.sources.registry import read_frame
 from helios_desktop.qt.style.theme import Theme
 
 
-def severity_mark(severity: Severity) -> str:
-    """Return a glyph, so that colour is never the only difference."""
-    return {Severity.INFO: "·", Severity.NOTICE: "◆", Severity.WARNING: "▲", Severity.CRITICAL: "✕"}[severity]
-
-
 def severity_name(severity: Severity) -> str:
     """Return the name of a severity, such as `Warning`."""
     return severity.name.capitalize()
-
-
-def severity_colour(severity: Severity, theme: Theme) -> QColor:
-    """Return the colour of a severity."""
-    return {
-        Severity.INFO: theme.text_tertiary,
-        Severity.NOTICE: theme.text_secondary,
-        Severity.WARNING: theme.warning,
-        Severity.CRITICAL: theme.critical,
-    }[severity]
 
 
 def incident_symbol(incident: Incident) -> str:

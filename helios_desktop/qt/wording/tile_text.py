@@ -31,11 +31,18 @@ _ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.
 
 
 class TileValue(NamedTuple):
-    """A value below its label. `is_old`: it is the last one that was reported, and may not be true any more."""
+    """A value below its label.
+
+    is_old: it is the last one that was reported, and may not be true any more
+    is_off: its subscription is turned off
+    brief:  the value as a phrase, if it can stand for the whole tile
+    """
 
     label: str
     text: str
     is_old: bool = False
+    is_off: bool = False
+    brief: str = ""
 
 
 class Tile(NamedTuple):
@@ -43,7 +50,7 @@ class Tile(NamedTuple):
 
     state:       its role, or what is wrong with it
     note:        beside the state: since when it leads, or how old its values are
-    cause:       of its trouble, or why it has no `values`; otherwise ""
+    cause_parts: the cause of its trouble, or why it has no `values`, and then details; otherwise empty
     has_problem: it takes part in the cluster, but needs attention
     is_past:     all reports are stale, and the role is the last one reported
     """
@@ -53,11 +60,16 @@ class Tile(NamedTuple):
     state: str
     note: str = ""
     values: tuple[TileValue, ...] = ()
-    cause: str = ""
+    cause_parts: tuple[str, ...] = ()
     is_lost: bool = False
     is_past: bool = False
     role: Role = Role.UNKNOWN
     has_problem: bool = False
+
+    @property
+    def cause(self) -> str:
+        """The cause with its details in one line."""
+        return SEPARATOR.join(self.cause_parts)
 
     @property
     def text(self) -> str:
@@ -67,10 +79,9 @@ class Tile(NamedTuple):
 
     @property
     def brief(self) -> str:
-        """The one most important detail, for the wall and the page with all clusters."""
-        lags = (value.text for value in self.values if value.label == "Lag" and not value.is_old)
-        lag = next((f"lag {text}" for text in lags if text[0].isdigit() and self.role is not Role.LEADER), "")
-        return self.cause.split(SEPARATOR)[0] or self.note or lag
+        """The most important detail, for the page with all clusters."""
+        details = (*self.cause_parts, self.note, *(value.brief for value in self.values if not value.is_old))
+        return next(filter(None, details), "")
 
 
 def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
@@ -79,7 +90,7 @@ def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: Tim
     members.sort(key=lambda one: (_ORDER.index(_last_role(one, state)), one.id))
     tiles = [_with_finding(_tile(one, state, health, now_ns, times), one, health) for one in members]
     names = short_names(state.members)
-    tiles = [tile._replace(cause=names.shorten(tile.cause)) for tile in tiles]
+    tiles = [tile._replace(cause_parts=tuple(map(names.shorten, tile.cause_parts))) for tile in tiles]
     return sorted(tiles, key=lambda tile: (not tile.is_lost, tile.node if tile.is_lost else "", not tile.has_problem))
 
 
@@ -97,7 +108,9 @@ def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Ti
         return tile
     found = next((one for one in health.findings if member.id in one.nodes and one.label == member.label), None)
     has_problem = found is None or found.level is not Health.HEALTHY
-    return tile._replace(values=(), cause=_joined(member.label, found.detail if found else ""), has_problem=has_problem)
+    return tile._replace(
+        values=(), cause_parts=_parts(member.label, found.detail if found else ""), has_problem=has_problem
+    )
 
 
 def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Tile:
@@ -107,28 +120,28 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
         since = f"{cause} {_since_text(member.took_part_ns, now_ns, times)}".strip()
         behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""
-        return Tile(node.id, "cross", word, cause=_joined(since, behind), is_lost=True)
+        return Tile(node.id, "cross", word, cause_parts=_parts(since, behind), is_lost=True)
     is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN
     values = tuple(_values(node, state, role, now_ns, is_past=is_past))
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
-    cause = ""
+    parts: tuple[str, ...] = ()
     if node.lag is None and not state.has_hindsight and node.id not in observers_by_node(state.observers.values()):
-        values, cause = (), _joined("Not monitored", node.address)
+        values, parts = (), _parts("Not monitored", node.address)
     age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
     if is_past:
         was = "Unknown" if role is Role.UNKNOWN else f"was {role.value}"
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
-        return Tile(node.id, symbol, was, age, values, cause, is_past=True, role=role)
+        return Tile(node.id, symbol, was, age, values, parts, is_past=True, role=role)
     since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
     word = state.role_text(role).capitalize()
-    return Tile(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, cause, role=role)
+    return Tile(node.id, ROLE_SYMBOLS[role], word, f"last status {age}" if age else since, values, parts, role=role)
 
 
 def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is_past: bool) -> Iterator[TileValue]:
     observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
     is_old = is_past or node.is_stale
     if off_since_ns(state, Topic.STATUS) is not None:
-        yield TileValue("Term and lag", TURNED_OFF)
+        yield TileValue("Term and lag", TURNED_OFF, is_off=True)
         is_old = observer.opened_ns is None or observer.report.stopped is not None
     else:
         yield TileValue("Term", _count(node.term), is_old)
@@ -136,12 +149,14 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
             status = observer.report.status
             yield TileValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
         elif not state.has_hindsight:
-            yield TileValue("Lag", _count(node.lag), is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns)
+            is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
+            brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
+            yield TileValue("Lag", _count(node.lag), is_lag_old, brief=brief)
     uptime = uptime_value(node, observer, now_ns, is_old=is_old)
     if any(one.capabilities.has_topics for one in state.observers.values()):
         snapshot = TileValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
         for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
-            yield value if off_since_ns(state, topic) is None else TileValue(value.label, TURNED_OFF)
+            yield value if off_since_ns(state, topic) is None else TileValue(value.label, TURNED_OFF, is_off=True)
         return
     # etcd reports no snapshots, and uptime and size only if it serves metrics.
     report = observer.report
@@ -185,8 +200,8 @@ def _count(count: int | None) -> str:
     return UNKNOWN if count is None else count_text(count)
 
 
-def _joined(*parts: str) -> str:
-    return SEPARATOR.join(filter(None, parts))
+def _parts(*parts: str) -> tuple[str, ...]:
+    return tuple(filter(None, parts))
 
 
 def _since_text(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:

@@ -205,12 +205,6 @@ def test_each_setting_has_a_title_and_an_example() -> None:
             assert all(setting.choices.values())
 
 
-def test_search_finds_a_setting_by_title_help_key_choice_and_synonym() -> None:
-    theme = next(one for one in ALL if one.path == ("window", "theme"))
-    assert all(theme.is_found(typed) for typed in ("", "THEME", "follows system", "window.theme", "dark mode", "light"))
-    assert not theme.is_found("theme days")
-
-
 def test_choices_keep_their_order() -> None:
     class Section(Struct):
         one: Annotated[Literal["b", "a"], setting_info("One", choices={"b": "B", "a": "A"})] = "b"

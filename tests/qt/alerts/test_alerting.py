@@ -9,14 +9,17 @@ from typing import Any
 import pytest
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.settings import AlertSettings, Settings
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor, OpenCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
-from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice
+from helios_desktop.qt.alerts.notifications import DesktopNotifications, NoServiceError, Notice, notification_title
 from helios_desktop.qt.live_settings import LiveSettings
 from tests.qt.scene import Story
 
@@ -103,13 +106,20 @@ def test_cluster_in_the_background_raises_an_alert_with_its_event(world: World, 
 
 
 def test_alert_is_open_until_it_is_resolved_and_seen(world: World, live: Story) -> None:
-    world.open(live)
+    opened = world.open(live)
     lose_leader(live)
     wait(5, live)
-    world.alerting.mark_seen(world.alerting.all)
-    assert [(one.is_seen, one.is_open) for one in world.alerting.all] == [(True, True)]
+    assert [(alert.is_new, alert.is_open) for alert in world.alerting.all] == [(True, True)]
+    world.alerting.mark_seen(opened)
+    assert [(alert.is_new, alert.is_open) for alert in world.alerting.all] == [(False, True)]
     recover(live)
-    assert [one.is_open for one in world.alerting.all] == [False]
+    assert [alert.is_open for alert in world.alerting.all] == [False]
+
+
+@pytest.mark.parametrize(("last_active_s", "duration"), [(99, "1\xa0min 40\xa0s"), (11, "up to 1\xa0min 40\xa0s")])
+def test_duration_of_a_resolved_alert_is_a_bound_if_its_end_was_missed(last_active_s: int, duration: str) -> None:
+    alert = Alert(1, "observer_lost", "", "No status.", Severity.WARNING, 0, last_active_s * NS, 100 * NS, 1)
+    assert notification_title(alert, "prod") == f"Resolved: prod: Connection lost ({duration})"
 
 
 def test_alerts_survive_a_new_monitor_and_end_with_the_cluster(world: World, live: Story) -> None:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 import pytest
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QLabel
 
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.secrets import Secrets
@@ -22,6 +22,7 @@ from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.header import Tab
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
 from tests.qt.recordings import Until, journal, written
@@ -74,13 +75,38 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: D
     lose_leader(live)
     wait(5, live)
     assert window.windowTitle() == "(1) Staging [DEMO] · Helios"
-    assert window.panels.header.bell.accessibleName() == "1 open alert"
     desk.telling.tray.message_clicked.emit((opened, "incident", "node1"))
     assert window.live is live.monitor
     assert window.view.incident == live.monitor.state.open_incidents[0]
     assert window.panels.side.is_open("why")
     recover(live)
     assert window.windowTitle() == "Demo [DEMO] · Helios"
+
+
+async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incidents(desk: Desk, live: Story) -> None:
+    window, panels = desk.host.window, desk.host.window.panels
+    opened = desk.open(live)
+    desk.host.show(desk.open(Story(name="Staging")))
+    lose_leader(live)
+    wait(5, live)
+    recover(live)
+    window.commands["events.incidents"].trigger()  # those of the other cluster
+    assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (1, 0)
+    assert window.clusters.menu(window, window.commands, [], DARK).actions()[0].text().endswith(", 1 new incident")
+    desk.host.show(opened)
+    assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (0, 1)
+    assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
+    window.commands["events.incidents"].trigger()
+    assert (panels.timeline.header.tab, panels.timeline.header.new_incidents) == (Tab.INCIDENTS, 0)
+    assert window.windowTitle() == "Demo [DEMO] · Helios"
+
+
+@pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
+async def test_settings_say_why_this_desktop_shows_no_notifications(desk: Desk) -> None:
+    desk.telling.desktop.problem = "No notification service."
+    desk.host.window.commands["settings.show"].trigger()
+    labels = desk.host.window.findChildren(QLabel)
+    assert "No notification service." in [label.text() for label in labels if label.isVisible()]
 
 
 async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) -> None:

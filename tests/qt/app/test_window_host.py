@@ -86,7 +86,7 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
     host: WindowHost, settings: QSettings, until: Until
 ) -> None:
     window = host.window
-    window.start_page.example.replay.click()
+    window.start_page.example.click()
     await until(lambda: window.view.is_past_incident)
     assert isinstance(window.shown, Replay)
     assert recent_recordings(settings) == ()

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import trustme
 
-from helios_desktop.qt.connect.certificate_files import describe_certificate, describe_key
+from helios_desktop.qt.connect.certificate_files import FileNote, describe_certificate, describe_key
 
 
 def test_each_mistake_with_a_file_is_named(tmp_path: Path) -> None:
@@ -22,8 +22,10 @@ def test_each_mistake_with_a_file_is_named(tmp_path: Path) -> None:
         str(tmp_path): "Not a file",
         "a\0b": "Not a file name",
     }.items():
-        assert describe_certificate(path, time.time(), is_client=True) == (text, True)
-    assert describe_key(key, cert) == ("Matches the client certificate", False)
-    assert describe_key("", both) == ("In the file of the client certificate", False)
-    assert describe_key(other, cert) == ("Does not match the client certificate", True)
-    assert describe_key(cert, cert) == ("Not a PEM private key", True)
+        assert describe_certificate(path, time.time(), is_client=True) == FileNote(
+            text, True, is_unreadable=path not in {cert, key}
+        )
+    assert describe_key(key, cert) == FileNote("Matches the client certificate", False)
+    assert describe_key("", both) == FileNote("In the file of the client certificate", False)
+    assert describe_key(other, cert) == FileNote("Does not match the client certificate", True)
+    assert describe_key(cert, cert) == FileNote("Not a PEM private key", True)

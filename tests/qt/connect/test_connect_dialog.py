@@ -329,10 +329,10 @@ async def test_another_environment_label_can_be_typed_and_is_shown_again(qtbot: 
 
 
 def test_advanced_options_are_collapsed(asked: Asked) -> None:
-    for field in (asked.dialog.form.ca_file, asked.dialog.form.life):
+    for field in (asked.dialog.form.ca_file, asked.dialog.form.token):
         assert not field.isVisible()
     asked.dialog.form.more.click()
-    for field in (asked.dialog.form.ca_file, asked.dialog.form.life):
+    for field in (asked.dialog.form.ca_file, asked.dialog.form.token):
         assert field.isVisible()
     asked.dialog.form.more.click()
     assert not asked.dialog.form.ca_file.isVisible()
@@ -352,26 +352,20 @@ async def test_a_tls_server_name_is_saved_and_used(asked: Asked) -> None:
 
 
 def test_profile_with_advanced_options_starts_expanded(qtbot: QtBot, host: FakeHost) -> None:
-    known = SavedCluster(id="p1", name="prod", addresses=("https://a.example.com",), opaque_token_life_s=3600)
+    known = SavedCluster(id="p1", name="prod", addresses=("https://a.example.com",), tls_server_name="gw.internal")
     asked = Asked(qtbot, host, known)
-    assert asked.dialog.form.life.isVisible()
-    assert asked.dialog.form.life.text() == "60"
+    assert asked.dialog.form.server_name.isVisible()
 
 
-async def test_token_lifetime_is_saved_in_seconds_without_rounding(qtbot: QtBot, host: FakeHost) -> None:
+async def test_saved_token_lifetime_is_kept_and_used(qtbot: QtBot, host: FakeHost) -> None:
     known = SavedCluster(id="p1", name="prod", addresses=("localhost:1",), username="ops", opaque_token_life_s=90.5)
     host.saved_clusters.save(known)
-    for typed, life_s in ((None, 90.5), ("", 90.5), ("0", 90.5), ("5", 300.0)):
-        asked = Asked(qtbot, host, known)
-        assert asked.dialog.form.life.text() == "2"
-        if typed is not None:
-            asked.dialog.form.life.setText(typed)
-        await asked.connect()
-        saved = host.saved_clusters.get("prod")
-        assert saved is not None
-        assert saved.opaque_token_life_s == life_s
-        assert asked.dialog.answer is not None
-        assert asked.dialog.answer.config.opaque_token_life_s == life_s
+    asked = Asked(qtbot, host, known)
+    await asked.connect()
+    saved, answer = host.saved_clusters.get("prod"), asked.dialog.answer
+    assert saved is not None
+    assert answer is not None
+    assert saved.opaque_token_life_s == answer.config.opaque_token_life_s == 90.5
 
 
 # What is said

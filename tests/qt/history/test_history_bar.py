@@ -10,7 +10,6 @@ from PySide6.QtCore import QPoint, QPointF, Qt
 from PySide6.QtGui import QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
-from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval
 from helios_desktop.core.journal.notes import Note
@@ -20,7 +19,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
 from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_bar import MAX_GRAPH_RANGES, HistoryBar
-from helios_desktop.qt.history.history_table import HistoryColumn, HistoryTable, describe_time, history_rows
+from helios_desktop.qt.history.history_text import describe_time
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recordings import Until
@@ -225,25 +224,3 @@ def test_description_of_a_time_has_leader_gaps_and_notes() -> None:
     ]
     words = describe_time(FIRST + 16 * MINUTE, overview(), (note,), scale, TimeStyle.UTC)
     assert words.splitlines()[1:] == ["Not recorded: Helios Desktop was not running"]
-
-
-def test_table_has_leaders_and_gaps_newest_first(qtbot: QtBot) -> None:
-    assert [(row.what, row.problems) for row in history_rows(overview())] == [
-        ("Leader node1 · term 4", 0),
-        ("No leader for 1.0 to 2.0\N{NO-BREAK SPACE}s", 1),
-        ("Leader node2 · term 5", 1),
-        ("Not recorded: Helios Desktop was not running", None),
-        ("Leader node1 · term 6", 0),
-    ]
-    dialog = HistoryTable()
-    qtbot.addWidget(dialog)
-    dialog.show_overview(overview())
-    dialog.show()
-    model = dialog.model
-    newest = [model.data(model.index(0, column)) for column in HistoryColumn]
-    assert newest == ["2023-11-14 22:30:20", "2023-11-14 22:33:20", "3\xa0min", "Leader node1 · term 6", "0"]
-    seek_requested: list[int] = []
-    dialog.seek_requested.connect(seek_requested.append)
-    dialog.table.setCurrentIndex(model.index(1, 0))
-    QTest.keyClick(dialog.table, Qt.Key.Key_Return)
-    assert seek_requested == [FIRST + 15 * MINUTE]

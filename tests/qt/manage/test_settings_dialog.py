@@ -1,4 +1,4 @@
-"""All settings in one dialog: searched, changed at once, and always the same as the file, whoever changes it."""
+"""All settings in one dialog: changed at once, and always the same as the file, whoever changes it."""
 
 import shlex
 import sys
@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from msgspec import Struct
 from PySide6.QtCore import QPoint, QPointF, Qt
-from PySide6.QtGui import QDesktopServices, QTextDocumentFragment, QWheelEvent
+from PySide6.QtGui import QDesktopServices, QWheelEvent
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication, QCheckBox, QComboBox, QDoubleSpinBox, QLineEdit, QPushButton
 
@@ -18,7 +18,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for
-from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog, _highlighted
+from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.widgets.fields import Segments
 from tests.qt.recordings import Until
 
@@ -95,34 +95,6 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
     row.back.click()
     assert live.current == Settings()
     assert row.back.isHidden()
-
-
-def test_the_search_finds_by_help_keys_and_other_words(dialog: SettingsDialog) -> None:
-    def found() -> list[tuple[str, ...]]:
-        return [path for path, row in dialog.rows.items() if not row.isHidden()]
-
-    QTest.keyClicks(dialog.search, "retention")
-    assert found() == [DAYS]
-    can_be_chosen = [bool(dialog.sections.item(row).flags() & Qt.ItemFlag.ItemIsEnabled) for row in range(3)]
-    assert can_be_chosen == [True, False, True]  # all results, window, recording
-    assert dialog.sections.currentItem().text() == "All results"
-    QTest.keyClicks(dialog.search, " xyzzy")
-    assert not found()
-    assert dialog.nothing.isVisible()
-    QTest.keyClick(dialog.search, Qt.Key.Key_Escape)
-    assert len(found()) == len(dialog.rows)
-    assert dialog.isVisible()
-    QTest.keyClick(dialog.search, Qt.Key.Key_Escape)
-    assert not dialog.isVisible()
-
-
-def test_selecting_a_section_scrolls_to_it(dialog: SettingsDialog) -> None:
-    dialog.resize(600, 300)
-    QApplication.processEvents()
-    dialog.sections.setCurrentRow(2)
-    row = dialog.rows[DAYS]
-    assert 0 <= row.mapTo(dialog, QPoint()).y() < dialog.height() - row.height()
-    assert dialog.rows[THEME].mapTo(dialog, QPoint()).y() < 0
 
 
 async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
@@ -249,8 +221,6 @@ async def test_send_a_test_shows_a_result_per_target(qapp: QApplication, live: L
     assert webhook.startswith("Webhook: Connection refused")
     assert command == f"Command: {sys.executable} exited with code 0."
     assert failures == []
-    dialog.search.setText("theme")
-    assert not test.isVisible()
 
 
 def test_the_url_of_the_webhook_is_hidden(dialog: SettingsDialog) -> None:
@@ -259,9 +229,3 @@ def test_the_url_of_the_webhook_is_hidden(dialog: SettingsDialog) -> None:
     assert isinstance(command, QLineEdit)
     assert webhook.echoMode() is QLineEdit.EchoMode.PasswordEchoOnEdit
     assert command.echoMode() is QLineEdit.EchoMode.Normal
-
-
-@pytest.mark.parametrize("typed", ["", "x", "27", "amp", "lt", "node's", "<b>"])
-def test_highlighting_search_words_keeps_the_text(typed: str) -> None:
-    text = "The node's <b> & max"
-    assert QTextDocumentFragment.fromHtml(_highlighted(text, typed)).toPlainText() == text

@@ -115,7 +115,7 @@ async def test_space_does_not_pause_a_cluster_behind_the_page_with_all_clusters(
 
 
 @pytest.mark.parametrize(("environment", "is_filled"), [("prod", True), ("PRD", True), ("LIVE", True), ("DEV", False)])
-async def test_production_label_is_filled_on_card_and_wall_display(
+async def test_production_label_is_filled_on_a_card(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch, environment: str, is_filled: bool
 ) -> None:
     filled: list[bool] = []
@@ -124,11 +124,9 @@ async def test_production_label_is_filled_on_card_and_wall_display(
         filled.append(arguments[4] is not None)
         return 0.0
 
-    for module in ("all_clusters", "wall"):
-        path = f"helios_desktop.qt.window.{module}"
-        monkeypatch.setattr(f"{path}.environment_of", lambda _source: environment)
-        monkeypatch.setattr(f"{path}.draw_label", draw_label)
+    path = "helios_desktop.qt.window.all_clusters"
+    monkeypatch.setattr(f"{path}.environment_of", lambda _source: environment)
+    monkeypatch.setattr(f"{path}.draw_label", draw_label)
     window.all_clusters.refresh()
     window.all_clusters.cards[host.opened[0]].grab()
-    window.wall.grab()
-    assert filled == [is_filled, is_filled]
+    assert filled == [is_filled]

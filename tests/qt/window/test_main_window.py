@@ -24,6 +24,7 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
 from helios_desktop.qt.commands.palette_entries import action_entries
+from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.timeline.header import Tab
@@ -126,11 +127,7 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
     window.show_monitor(None)
-    window.commands["clusters.manage"].trigger()
-    manager = window.settings_controller.saved_clusters
-    assert manager is not None
-    manager.table.setCurrentIndex(manager.model.index(0, 0))
-    manager.edit.click()
+    window.start_page.edit_requested.emit(window.start_page.saved_clusters[0].saved_cluster)
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
@@ -406,25 +403,20 @@ async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
     assert not window.panels.banner.isVisible()
 
 
-async def test_settings_and_saved_clusters_are_opened_from_the_menu_and_close_with_the_window(
+async def test_window_follows_the_files_of_settings_and_saved_clusters(
     watching: MainWindow, host: FakeHost, until: Until
 ) -> None:
     watching.commands["settings.show"].trigger()
-    settings = watching.settings_controller.settings
+    settings = watching.settings_controller.dialog
     assert settings is not None
     host.settings.put(("window", "theme"), "light")
     watching.commands.update_checks()
     assert watching.commands["theme.light"].isChecked()
-    watching.commands["clusters.manage"].trigger()
-    saved_clusters = watching.settings_controller.saved_clusters
-    assert saved_clusters is not None
     host.settings.watch(host.saved_clusters.path)
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
-    await until(lambda: saved_clusters.model.rowCount() == 1)
     await until(lambda: len(watching.start_page.saved_clusters) == 1)
     watching.close()
     assert not settings.isVisible()
-    assert not saved_clusters.isVisible()
 
 
 async def test_first_window_and_dialogs_fit_on_a_small_screen(
@@ -492,8 +484,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
 
 async def test_question_mark_shows_the_shortcuts(window: MainWindow) -> None:
     QTest.keyClicks(window, "?")
-    sheet = window.command_controller.shortcuts
-    assert sheet is not None
+    (sheet,) = window.findChildren(ShortcutsDialog)
     assert sheet.isVisible()
 
 
@@ -519,9 +510,9 @@ async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow, unt
 @pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
 async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
     watching.panels.graph_actions.ask_range()
-    for opened in ("settings.show", "clusters.manage", "shortcuts.show"):
+    for opened in ("settings.show", "shortcuts.show"):
         watching.commands[opened].trigger()
-    assert len([dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()]) == 4
+    assert len([dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()]) == 3
     watching.close()
     assert [dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()] == []
 
@@ -557,7 +548,7 @@ async def test_search_for_report_lists_the_incident_report_first(watching: MainW
     [
         ("pause", "Pause"),
         ("freeze", "Pause"),
-        ("diff", "What changed?…"),
+        ("diff", "Show incidents"),
         ("dark", "Dark"),
         ("quorum", "Explain cluster health"),
         ("down", "Explain cluster health"),

@@ -24,7 +24,7 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
         lambda window: window.show_monitor(None),
         lambda window: window.show_monitor(live.monitor),
         lambda window: window.show_all_clusters(),
-        lambda window: window.wall.toggle(),
+        lambda window: window.show_start_page(),
         lambda window: window.commands["window.full"].trigger(),
         lambda window: window.panels.charts.toggle(rng.choice(["latency", "commit_rate", "term"])),
         lambda window: window.panels.charts.range.follow(rng.choice([300, 3_600])),
@@ -36,8 +36,6 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
         assert expected in (None, look_of(window))
         for step in rng.choices(steps, k=5):
             step(window)
-        if window.wall.isVisible():
-            window.wall.toggle()
         expected = look_of(window)
         window.close()
         await window.shut_down()

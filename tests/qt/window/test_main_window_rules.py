@@ -62,7 +62,7 @@ async def test_tab_order_is_the_reading_order(
     await window.shut_down()
 
 
-async def test_graphs_and_history_can_be_read_as_tables(
+async def test_graphs_can_be_read_as_a_table(
     qapp: QApplication, host: FakeHost, settings: QSettings, recorded: Story, qtbot: QtBot, until: Until
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
@@ -71,10 +71,8 @@ async def test_graphs_and_history_can_be_read_as_tables(
     window.show()
     window.show_monitor(recorded.monitor)
     await until(lambda: bool(window.history_controller.history.accessibleDescription()))
-    for action in ("graphs.table", "history.table"):
-        before = {table for table in window.findChildren(QTableView) if table.isVisible()}
-        window.commands[action].trigger()
-        (table,) = {table for table in window.findChildren(QTableView) if table.isVisible()} - before
-        assert table.accessibleName()
-        await until(lambda table=table: table.model().rowCount() > 0)  # type: ignore[misc]
+    window.commands["graphs.table"].trigger()
+    (table,) = (table for table in window.findChildren(QTableView) if table.isVisible())
+    assert table.accessibleName()
+    await until(lambda: table.model().rowCount() > 0)
     await window.shut_down()

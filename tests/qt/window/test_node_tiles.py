@@ -10,6 +10,7 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
+from helios_desktop.qt.wording.tile_text import TileValue
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from tests.qt.scene import Story
 from tests.qt.simulated import SimulatedStory
@@ -68,7 +69,7 @@ def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, vi
     nodes.refresh()
     tile = nodes.tiles["node1"].tile
     assert (tile.state, tile.is_past) == ("was leader", True)
-    assert (tile.note, tile.values[0]) == ("42\xa0s ago", ("Term", "4", True))
+    assert (tile.note, tile.values[0]) == ("42\xa0s ago", TileValue("Term", "4", is_old=True))
 
 
 def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: Story) -> None:

@@ -55,6 +55,61 @@ async def test_enter_connects_to_the_first_saved_cluster(window: MainWindow, hos
     await until(lambda: [config.name for config in host.configs] == ["shop-prod"])
 
 
+def names(window: MainWindow) -> list[str]:
+    return [row.saved_cluster.name for row in window.start_page.saved_clusters]
+
+
+def manage(window: MainWindow, row: int, title: str) -> None:
+    """Choose an entry in the menu of a saved cluster."""
+    page = window.start_page
+    next(action for action in page.menu(page.saved_clusters[row]).actions() if action.text() == title).trigger()
+
+
+async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_password(
+    window: MainWindow, host: FakeHost, until: Until
+) -> None:
+    await host.secrets.set("prod", "password", "hush")
+    save(window, host, PROD, STAGE)
+    page = window.start_page
+    QTest.keyClick(page.saved_clusters[0], Qt.Key.Key_Delete)
+    await until(lambda: names(window) == ["shop-stage"])
+    assert await host.secrets.get("prod", "password") is None
+    manage(window, 0, "Remove")
+    await until(lambda: not names(window))
+    assert (page.undo.isVisible(), page.undo.text()) == (True, "Undo: remove “shop-stage”")
+    page.undo.click()
+    page.undo.click()
+    await until(page.undo.isHidden)
+    assert names(window) == ["shop-prod", "shop-stage"]
+    assert await host.secrets.get("prod", "password") == "hush"
+
+
+async def test_duplicate_gets_a_name_of_its_own(window: MainWindow, host: FakeHost, until: Until) -> None:
+    save(window, host, PROD)
+    manage(window, 0, "Duplicate")
+    manage(window, 0, "Duplicate")
+    await until(lambda: names(window) == ["shop-prod", "shop-prod (2)", "shop-prod (3)"])
+
+
+async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: FakeHost, until: Until) -> None:
+    save(window, host, PROD)
+    host.saved_clusters.path.write_text("[", "utf-8")
+    manage(window, 0, "Remove")
+    await until(lambda: "line 1" in window.panels.banner.text)
+    assert window.start_page.undo.isHidden()
+
+
+async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: MainWindow, live: Story) -> None:
+    window.show_monitor(live.monitor)
+    for go_back in (window.start_page.back.click, lambda: QTest.keyClick(window, Qt.Key.Key_Escape)):
+        window.commands["clusters.manage"].trigger()
+        assert (window.start_page.back.isVisible(), window.start_page.back.text()) == (True, "Back to Demo")
+        go_back()
+        assert window.panels.isVisible()
+    window.show_monitor(None)
+    assert window.start_page.back.isHidden()
+
+
 async def test_saved_cluster_shows_its_last_known_state_from_the_journal(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:

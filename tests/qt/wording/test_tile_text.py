@@ -24,7 +24,7 @@ def run(story: Story, seconds: int) -> None:
 def test_uptime_has_one_unit_and_is_valid_until_the_gateway_pushes_the_next(live: Story) -> None:
     live.frame("node1", "uptime", {"current_uptime": "3h30m5s"})
     run(live, 1)
-    assert values_of(live)["Uptime"] == ("Uptime", "3\xa0h", False)
+    assert values_of(live)["Uptime"] == TileValue("Uptime", "3\xa0h")
     run(live, 40)
     assert not values_of(live)["Uptime"].is_old
 

@@ -9,10 +9,7 @@ from typing import Final, NamedTuple
 
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.alerts.alert import Alert
 from helios_desktop.core.config.saved_clusters import SavedCluster
-from helios_desktop.core.config.settings import AlertKind
-from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
@@ -22,9 +19,6 @@ from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.alerts.alerting import ClusterAlert
-from helios_desktop.qt.alerts.bell import AlertList
-from helios_desktop.qt.clusters.open_clusters import Rail
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
@@ -35,11 +29,9 @@ from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
 from helios_desktop.qt.history.history_bar import HistoryBar
-from helios_desktop.qt.history.history_table import HistoryTable
 from helios_desktop.qt.history.notes_controller import NoteDialog
 from helios_desktop.qt.history.notes_dialog import NotesDialog
 from helios_desktop.qt.history.saving_dialogs import SaveDialog
-from helios_desktop.qt.manage.saved_clusters_dialog import SavedClustersDialog
 from helios_desktop.qt.manage.settings_dialog import SettingsDialog
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -53,10 +45,8 @@ from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
-from helios_desktop.qt.window.wall import WallDisplay
 from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.qt.connect.checks import add_results
-from tests.qt.scene import NS
 from tests.tools.gallery.stage import PROFILES, Stage, until
 from tests.tools.gallery.states import STATES
 
@@ -199,54 +189,6 @@ async def _all_clusters(stage: Stage) -> QWidget:
     return stage.window.all_clusters
 
 
-async def _wall(stage: Stage) -> QWidget:
-    stage.window.commands["wall.show"].trigger()
-    return stage.window.wall
-
-
-async def _alerts(stage: Stage) -> QWidget:
-    """One that lasts, one that is over and was not seen, and one that was."""
-    assert stage.cluster is not None
-    opened, now_ns = stage.host.opened[0], stage.cluster.story.now_ns
-    alerts: tuple[tuple[AlertKind, str, Severity, int, int | None, bool], ...] = (
-        ("incident", "node2 is partitioned. Writes are stopped.", Severity.CRITICAL, 21, None, False),
-        (
-            "incident",
-            "node3 was stopped; node1 took over after 0.4 to 2.1 s.",
-            Severity.WARNING,
-            88,
-            12,
-            False,
-        ),
-        ("observer_lost", "No status from the gateway of node2.", Severity.WARNING, 88, 25, True),
-    )
-    stage.window.show_alerts(
-        [
-            ClusterAlert(
-                opened,
-                Alert(
-                    number,
-                    kind,
-                    "",
-                    text,
-                    severity,
-                    at_ns := now_ns - ago_s * NS,
-                    at_ns,
-                    None if lasted_s is None else at_ns + lasted_s * NS,
-                    1,
-                ),
-                None,
-                is_seen,
-            )
-            for number, (kind, text, severity, ago_s, lasted_s, is_seen) in enumerate(alerts, 1)
-        ]
-    )
-    bell = stage.window.panels.header.bell
-    bell.now_ns = lambda: now_ns
-    bell.list.open()
-    return bell.list
-
-
 async def _palette(stage: Stage) -> QWidget:
     palette = stage.window.command_controller.palette
     palette.open()
@@ -279,11 +221,6 @@ async def _export(stage: Stage) -> QWidget:
     return dialog
 
 
-async def _history_table(stage: Stage) -> QWidget:
-    stage.window.history_controller.history.show_table()
-    return stage.window.history_controller.history.table
-
-
 _HOST_KEY: Final = Question(
     "cp2",
     "The authenticity of host 'cp2 (10.0.0.2)' can't be established.\n"
@@ -305,8 +242,6 @@ SHOWN: Final = (
     Panel(FRAME, "Window of 2560 × 1440", MainWindow, _sized(2560, 1440), WHOLE),
     Panel(FRAME, "Start page", StartPage, _of(lambda stage: stage.window.start_page)),
     Panel(FRAME, "All clusters", AllClusters, _all_clusters, SOME | {"no-quorum"}),
-    Panel(FRAME, "Rail", Rail, _of(lambda stage: stage.window.rail), frozenset({"live"})),
-    Panel(FRAME, "Wall display", WallDisplay, _wall, SOME | {"no-quorum"}),
     Panel(FRAME, "Header", Header, _of(lambda stage: stage.window.panels.header)),
     Panel(FRAME, "Banner", Banner, _of(lambda stage: stage.window.panels.banner)),
     Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.history_controller.history)),
@@ -327,7 +262,6 @@ SHOWN: Final = (
     Panel(PANELS, "Node", SidePanel, _node, ALL - {"empty", "loading"}),
     Panel(PANELS, "Event", SidePanel, _side("inspector"), ALL - {"empty"}),
     Panel(PANELS, "Faults", SidePanel, _side("demo"), frozenset({"demo"})),
-    Panel(POPOVERS, "Alerts", AlertList, _alerts, frozenset({"live", "no-quorum"})),
     Panel(
         POPOVERS,
         "Subscriptions",
@@ -351,13 +285,6 @@ SHOWN: Final = (
     Panel(DIALOGS, "New host key", QuestionDialog, _asked(_HOST_KEY), frozenset({"live"})),
     Panel(DIALOGS, "Password for sudo", QuestionDialog, _asked(_SUDO), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
-    Panel(
-        DIALOGS,
-        "Saved clusters",
-        SavedClustersDialog,
-        _opened("clusters.manage", SavedClustersDialog),
-        frozenset({"live"}),
-    ),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Bookmarks", NotesDialog, _opened("notes.list", NotesDialog), SOME | {"loading"}),
@@ -367,5 +294,4 @@ SHOWN: Final = (
     Panel(DIALOGS, "Export", ExportDialog, _export, SOME),
     Panel(DIALOGS, "Time range", RangeDialog, _opened("graphs.range", RangeDialog), frozenset({"live"})),
     Panel(DIALOGS, "Values", ValuesDialog, _opened("graphs.table", ValuesDialog), SOME),
-    Panel(DIALOGS, "Recorded history", HistoryTable, _history_table, SOME),
 )

@@ -18,7 +18,6 @@ from helios_desktop.qt.window.all_clusters import AllClusters
 from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
-from helios_desktop.qt.window.wall import WallDisplay
 from tests.qt.recordings import open_recorder, written
 from tests.qt.scene import NS, FakeDemo, FakeHost
 from tests.tools.gallery.clusters import GalleryCluster
@@ -60,8 +59,6 @@ class Stage:
             shown.hide()
         elif isinstance(shown, AllClusters) and self.cluster is not None:
             self.window.show_page()
-        elif isinstance(shown, WallDisplay):
-            shown.leave()
         elif shown.window() is not self.window or isinstance(shown, Palette):
             shown.close()
         elif self.window.size() != self.size or self.window.isFullScreen():

@@ -1,0 +1,58 @@
+"""The tray icon shows the worst health of all clusters."""
+
+from collections.abc import Iterator
+
+import pytest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.model.health import Health
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.qt.alerts.tray import SIZES_PX, Tray, _line, level_icon
+from tests.qt.scene import Story
+
+
+@pytest.fixture
+def tray(qapp: QApplication, live: Story) -> Iterator[Tray]:
+    opened = OpenCluster(live.monitor.config)
+    opened.monitor = live.monitor
+    made = Tray(lambda: (opened,), lambda: 2)
+    yield made
+    made.set_enabled(False)
+
+
+def test_name_is_no_markup_in_the_tray(live: Story) -> None:
+    assert "<" not in _line(OpenCluster(live.monitor.config), Health.DEGRADED, "<b>x is unreachable")
+
+
+def test_the_tray_shows_the_worst_cluster_by_shape_and_colour(tray: Tray, live: Story) -> None:
+    tray.refresh()
+    levels = [tray.level]
+    assert tray.icon.toolTip() == "2 alerts\n● Demo: Healthy"
+    live.frame("node1", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
+    tray.refresh()
+    assert [*levels, tray.level] == [Health.HEALTHY, Health.DEGRADED]
+    pictures = {level: level_icon(level).pixmap(22, 22).toImage() for level in Health}
+    shapes = {
+        level: [picture.pixelColor(x, y).lightness() > 90 for x in range(22) for y in range(22)]
+        for level, picture in pictures.items()
+    }
+    assert len({tuple(shape) for shape in shapes.values()}) == len(Health)
+    assert {size.width() for size in level_icon(Health.HEALTHY).availableSizes()} == set(SIZES_PX)
+
+
+def test_tray_menu_offers_each_cluster_and_quit(tray: Tray) -> None:
+    asked: list[object] = []
+    tray.cluster_requested.connect(asked.append)
+    tray.quit_requested.connect(lambda: asked.append("quit"))
+    tray.refresh()
+    tray.menu.aboutToShow.emit()
+    actions = [action for action in tray.menu.actions() if not action.isSeparator()]
+    assert [action.text() for action in actions] == [
+        "Show Helios Desktop",
+        "● Demo: Healthy",
+        "Quit",
+    ]
+    actions[1].trigger()
+    actions[2].trigger()
+    assert isinstance(asked[0], OpenCluster)
+    assert asked[1:] == ["quit"]
