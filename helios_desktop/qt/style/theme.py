@@ -60,7 +60,7 @@ class Band(NamedTuple):
 class Theme:
     """Named colours.
 
-    background:     the window; `surface` is the inspector, the rail, selected rows and buttons on the window
+    background:     the window; `surface` is the inspector, the banner, selected rows and buttons on the window
     hairline:       grid lines; `mark` is for follower lanes, bars of events, and what comes later in a replay
     text:           names, values and the first line of a graph; text_secondary: sentences and labels;
                     text_tertiary: figures of axes, durations, the second line of a graph

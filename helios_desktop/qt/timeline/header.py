@@ -130,7 +130,7 @@ class TimelineHeader(QWidget):
 
     def show_incidents(self, count: int) -> None:
         """Write the number of incidents into their tab."""
-        new = f", {count_text(self.new_incidents)} new" if self.new_incidents else ""
+        new = f" ({count_text(self.new_incidents)} new)" if self.new_incidents else ""
         self.tabs[Tab.INCIDENTS].show_parts("Incidents", "dot" if new else "", count_text(count) + new)
         self._show_filter()  # the first status says whether there are nodes or members
 

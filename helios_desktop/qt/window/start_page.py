@@ -303,7 +303,7 @@ class StartPage(QWidget):
             button.setVisible(bool(button.text()))
         for button in self._headline_buttons:
             if not button.isHidden():
-                size = button.sizeHint().boundedTo(QSize(width // 4, _BUTTON_PX))
+                size = button.sizeHint().boundedTo(QSize(width // 5, _BUTTON_PX))
                 button.setGeometry(right - size.width(), measures.top_bar + 8, size.width(), size.height())
                 right -= size.width() + PADDING
         top = measures.header + _TOP_PX
