@@ -1,16 +1,15 @@
-"""Input widgets: segments, switches, and fields for a colour, a search and a point in time."""
+"""Input widgets: segments, switches, and fields for a colour and a search."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from functools import partial
-from typing import Final, NamedTuple
+from typing import Final
 
-from PySide6.QtCore import QEvent, QPointF, QRectF, QSize, Qt, Signal
+from PySide6.QtCore import QPointF, QRectF, QSize, Qt, Signal
 from PySide6.QtGui import QColor, QFont, QFontMetricsF, QIcon, QKeyEvent, QPainter, QPaintEvent, QPen, QPixmap
 from PySide6.QtWidgets import (
     QButtonGroup,
     QCheckBox,
     QColorDialog,
-    QComboBox,
     QFrame,
     QHBoxLayout,
     QLineEdit,
@@ -20,10 +19,7 @@ from PySide6.QtWidgets import (
     QToolButton,
 )
 
-from helios_desktop.core.recordings.time_arguments import Instant, InstantError, parse_instant
-from helios_desktop.qt.style.icons import line_icon
 from helios_desktop.qt.style.theme import BADGES, theme_of, ui_font
-from helios_desktop.qt.widgets.labels import show_tip
 
 _TRACK: Final = QSize(32, 20)
 _SWATCH_PX: Final = 12
@@ -145,27 +141,6 @@ def _swatch(colour: str) -> QIcon:
     return QIcon(pixmap)
 
 
-class ClearableField(QLineEdit):
-    """A search field with a magnifying glass and a clear button, in the colours of the theme."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        colour = theme_of(self).text_secondary
-        self._search_icon = self.addAction(line_icon("search", colour), self.ActionPosition.LeadingPosition)
-        self._clear_icon = self.addAction(line_icon("close", colour), self.ActionPosition.TrailingPosition)
-        self._clear_icon.triggered.connect(self.clear)
-        self._clear_icon.setVisible(False)
-        self.textChanged.connect(lambda text: self._clear_icon.setVisible(bool(text)))
-
-    def changeEvent(self, event: QEvent) -> None:
-        """Follow the theme."""
-        super().changeEvent(event)
-        if event.type() is QEvent.Type.PaletteChange:
-            colour = theme_of(self).text_secondary
-            self._search_icon.setIcon(line_icon("search", colour))
-            self._clear_icon.setIcon(line_icon("close", colour))
-
-
 class SearchField(QLineEdit):
     """A search field above a list. Escape clears it, or leaves it if it is empty. Down and Enter leave it."""
 
@@ -180,74 +155,3 @@ class SearchField(QLineEdit):
             self.left.emit()
         else:
             super().keyPressEvent(event)
-
-
-class Choice(NamedTuple):
-    """A point in time that is offered, with its name."""
-
-    text: str
-    instant: Instant
-
-
-class InstantField(QComboBox):
-    """A field for a point in time: one of the choices from `offer`, or a time as on the command line."""
-
-    chosen = Signal()
-    """A point in time was selected or typed. It may be invalid."""
-
-    def __init__(self, name: str) -> None:
-        super().__init__()
-        self._choices: tuple[Choice, ...] = ()
-        self._line = QLineEdit()
-        self.setLineEdit(self._line)
-        self.setInsertPolicy(QComboBox.InsertPolicy.NoInsert)
-        self.setCompleter(None)  # type: ignore[arg-type]  # Qt accepts None
-        self.setAccessibleName(name)
-        self.setSizeAdjustPolicy(QComboBox.SizeAdjustPolicy.AdjustToMinimumContentsLengthWithIcon)
-        self.setMinimumContentsLength(18)
-        show_tip(self, "Or enter a time: 10:30, 10:30:15, 2024-01-15T10:30:00Z or -30m")
-        self.activated.connect(lambda _row: self.chosen.emit())
-        self._line.editingFinished.connect(self._finish)
-        self._last_text = ""
-
-    def offer(self, choices: Iterable[Choice]) -> None:
-        """Replace the choices. A selected or typed value is kept, even if its name has changed."""
-        text, offered = self.currentText(), tuple(choices)
-        chosen = next((choice for choice in self._choices if choice.text == text), None)
-        if chosen is not None:
-            again = next((choice for choice in offered if choice.instant == chosen.instant), None)
-            if again is None:
-                offered += (chosen,)
-            else:
-                text = again.text
-        self._choices = offered
-        self.blockSignals(True)
-        self.clear()
-        self.addItems([choice.text for choice in offered])
-        self.blockSignals(False)
-        self._show(text)
-
-    def choose(self, text: str) -> None:
-        """Select the choice with this name."""
-        self._last_text = text
-        self._show(text)
-
-    def _show(self, text: str) -> None:
-        self.setCurrentIndex(self.findText(text))
-        self.setEditText(text)
-        self._line.setCursorPosition(0)
-
-    def instant(self) -> Instant:
-        """Return the selected time. Raises `InstantError` with a sentence."""
-        text = self.currentText().strip()
-        for choice in self._choices:
-            if choice.text == text:
-                return choice.instant
-        if not text:
-            raise InstantError("Select a time, or enter one like 10:30:15.")
-        return parse_instant(text)
-
-    def _finish(self) -> None:
-        if self.currentText() != self._last_text:
-            self._last_text = self.currentText()
-            self.chosen.emit()
