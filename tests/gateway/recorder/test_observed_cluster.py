@@ -264,6 +264,7 @@ async def test_desktop_app_is_asked_to_update_by_a_later_gateway(observed: Obser
         assert not monitor.state.members
 
 
+@pytest.mark.slow
 async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observed: Observed) -> None:
     async with AsyncExitStack() as stack:
         async with observed.serving():
