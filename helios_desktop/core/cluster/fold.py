@@ -3,18 +3,18 @@
 Whatever its source, an observation passes these stages, in this order:
 
 1. read it into the report of its member              the `Reader` of its source
-2. limit its lists, and make its names safe           `report_limits`
-3. count it, and find gaps in the messages            `connection_stats`
-4. infer events from what changed in the report       `inferred_events`
-5. deduplicate events that were reported twice        `deduplicate`
-6. update the one view of the cluster                 `view`
+2. limit its lists, and make its names safe           `ingest/limits.py`
+3. count it, and find gaps in the messages            `ingest/connection_stats.py`
+4. infer events from what changed in the report       `ingest/inferred_events.py`
+5. deduplicate events that were reported twice        `ingest/duplicates.py`
+6. update the one view of the cluster                 `view.py`
 
 The fold is pure and total: the same observations give the same states and events, live and in a replay, and no
 observation raises an exception. A part of the state that did not change stays the same object.
 """
 
 from types import MappingProxyType
-from typing import Any, Final
+from typing import Any, Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -59,6 +59,27 @@ _REJECTED_WHILE_LIVE: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.REST_REFUS
 Step = tuple[ClusterState, tuple[Event, ...]]
 
 
+class _Update(NamedTuple):
+    """What an observation has done to its observer. `state` still has `before`."""
+
+    state: ClusterState
+    before: ObserverState
+    after: ObserverState
+    reading: Reading[Any]
+    change: ConnectionChange | None
+    observation: Observation
+
+    @property
+    def message(self) -> DecodedFrame | None:
+        """The message that the server pushed; None if there is none, or if it arrived before."""
+        return None if self.reading.is_repeated else self.reading.frame
+
+    @property
+    def has_new_status(self) -> bool:
+        """Whether the observation has replaced the member's status."""
+        return self.after.report.status is not self.before.report.status
+
+
 def fold(state: ClusterState, observation: Observation) -> Step:
     """Apply one observation. The event of a message itself comes first, then the events that follow from it."""
     state = replace(state, now_ns=observation.received_ns)
@@ -72,43 +93,110 @@ def fold(state: ClusterState, observation: Observation) -> Step:
         return view.end_hindsight(state), ()
     state = _with_room_for(state, observation.observer)
     before = _observer(state, observation.observer, "" if change is None else change.source)
-    others = [one.memory for one in state.observers.values() if one.source == before.source and one.name != before.name]
-    reading = SOURCES[before.source].reader.read(before.memory, before.report, observation, others)
+
+    reading = _read(state, before, observation)
     reading = limit_reading(before.report, reading)
+    update = _count(state, before, reading, change, observation)
+    state, gap_events = _find_gaps(update)
+    inferred = _infer_events(update)
+    received, completed, missing = _deduplicate(update)
+    state, view_events = _update_view(state, update)
+
+    events = [*received, *gap_events, *inferred, *completed, *view_events]
+    return _remember(state, _timed(state, events), before.name, missing)
+
+
+# --- The stages -------------------------------------------------------------------------------------------------------
+
+
+def _read(state: ClusterState, observer: ObserverState, observation: Observation) -> Reading[Any]:
+    others = [
+        other.memory
+        for other in state.observers.values()
+        if other.source == observer.source and other.name != observer.name
+    ]
+    return SOURCES[observer.source].reader.read(observer.memory, observer.report, observation, others)
+
+
+def _count(
+    state: ClusterState,
+    before: ObserverState,
+    reading: Reading[Any],
+    change: ConnectionChange | None,
+    observation: Observation,
+) -> _Update:
+    """Apply the reading to its observer, and count it there."""
     if reading.ended_simulation:
-        state = _reset_simulation(state)
-        before = _without_report(before)
+        state, before = _reset_simulation(state), _without_report(before)
     reading, other_cluster = _check_cluster(state, before, reading, observation)
     after = apply_reading(before, reading, observation)
     if other_cluster is not before.other_cluster:
         after = replace(after, other_cluster=other_cluster)
     after = sample_reported(before, after, observation.received_ns)
-
-    events: list[Event] = []
-    missing = ""
     if change is not None:
         after = replace(_enter_phase(after, change, observation.received_ns), changed=observation)
-        events += _connection_events(state, before, change, observation)
-    elif reading.frame is not None and not reading.is_repeated:
-        event, missing = _message_event(state, before, after, reading.frame, observation)
-        events.append(event)
+    return _Update(state, before, after, reading, change, observation)
+
+
+def _find_gaps(update: _Update) -> tuple[ClusterState, list[Event]]:
+    """Return the state with the new observer, and the events of its connection, its gaps and its subscription."""
+    state, before, after, reading, change, observation = update
+    events = [] if change is None else _connection_events(state, before, change, observation)
     gaps, ended = gaps_after(state, before, after, reading, observation)
     events += [gap_event(gap, _node_of(state, after), observation) for gap in ended]
-    stepped = replace(state, observers={**state.observers, after.name: after}, gaps=gaps)
+    state = replace(state, observers={**state.observers, after.name: after}, gaps=gaps)
     if reading.topics is not None:
-        stepped, switched = after_subscribe(stepped, reading.topics, observation)
+        state, switched = after_subscribe(state, reading.topics, observation)
         events += switched
+    return state, events
 
-    pushed = None if reading.frame is None or reading.is_repeated else reading.frame.body
+
+def _infer_events(update: _Update) -> list[Event]:
+    if update.after.report is update.before.report:
+        return []
+    is_push = update.message is not None and type(update.message.body) in PUSHED
+    return inferred_events.from_report(update.state, update.before, update.after, update.observation, is_push=is_push)
+
+
+def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
+    """Return the event of the message, the earlier events that a status completes, and what the message left out."""
+    state, before, after, _reading, _change, observation = update
+    completed = list(complete_pushes(state, after, observation)) if update.has_new_status else []
+    if (message := update.message) is None:
+        return [], completed, ""
+    body, missing = fill_push(state, before, message.body)
+    node = body.peer_id if type(body) is PeerChange else _node_of(state, after)
+    event_type = "malformed" if type(body) is Malformed else message.type
+    event = Event(event_type, observation.received_ns, message.timestamp, after.name, node, body, observation)
+    return [merge_duplicate(state, event)], completed, missing
+
+
+def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
+    """Update the view, if the observation may have changed it. `state` already has the new observer."""
+    old, before, after, _reading, _change, observation = update
+    events: list[Event] = []
+    if update.has_new_status:
+        state = _identify_members(state, after.report)
+    if update.message is not None and type(update.message.body) is PeerChange:
+        state = after_peer_change(state, update.message.body, observation)
+    is_due = (
+        state.members is not old.members
+        or before.phase is not after.phase
+        or before.cause is not after.cause
+        or before.topics[Topic.STATUS].requested is not after.topics[Topic.STATUS].requested
+        or (before.is_catching_up and not after.is_catching_up)
+    )
     if after.report is not before.report:
-        events += inferred_events.from_report(state, before, after, observation, is_push=type(pushed) in PUSHED)
-        if after.report.status is not before.report.status:
-            events += complete_pushes(state, after, observation)
-            stepped = _identify_members(stepped, after.report)
-    stepped, found = _update_view(stepped, before, after, pushed if type(pushed) is PeerChange else None, observation)
-    if stepped.members is not state.members:
-        stepped = _end_gaps(stepped, frozenset(state.members.keys() - stepped.members.keys()))
-    return _remember(stepped, _timed(stepped, events + found), after.name, missing)
+        state, events = view.after_report(state, before, after, observation)
+    if is_due:
+        state, found = view.update_view(state, observation)
+        events += found
+    if state.members is not old.members:
+        state = _end_gaps(state, frozenset(old.members.keys() - state.members.keys()))
+    return state, events
+
+
+# --- Their helpers ----------------------------------------------------------------------------------------------------
 
 
 def _timed(state: ClusterState, events: list[Event]) -> list[Event]:
@@ -209,45 +297,6 @@ def _connection_events(
         event_type = "connection_lost"
     body = ConnectionEvent(change.phase, change.cause, change.detail, change.attempt, change.retry_at_ns)
     return [Event(event_type, observation.received_ns, "", before.name, _node_of(state, before), body, observation)]
-
-
-def _message_event(
-    state: ClusterState, before: ObserverState, after: ObserverState, message: DecodedFrame, observation: Observation
-) -> tuple[Event, str]:
-    """Return the event of a message, and what the server left out of it (`fill_push`)."""
-    body, missing = fill_push(state, before, message.body)
-    node = body.peer_id if type(body) is PeerChange else _node_of(state, after)
-    event_type = "malformed" if type(body) is Malformed else message.type
-    event = Event(event_type, observation.received_ns, message.timestamp, after.name, node, body, observation)
-    return merge_duplicate(state, event), missing
-
-
-def _update_view(
-    state: ClusterState,
-    before: ObserverState,
-    after: ObserverState,
-    peer_change: PeerChange | None,
-    observation: Observation,
-) -> tuple[ClusterState, list[Event]]:
-    """Update the view, if an observation may have changed it. `state` already has `after`."""
-    events: list[Event] = []
-    members = state.members
-    if peer_change is not None:
-        state = after_peer_change(state, peer_change, observation)
-    is_due = (
-        state.members is not members
-        or before.phase is not after.phase
-        or before.cause is not after.cause
-        or before.topics[Topic.STATUS].requested is not after.topics[Topic.STATUS].requested
-        or (before.is_catching_up and not after.is_catching_up)
-    )
-    if after.report is not before.report:
-        state, found = view.after_report(state, before, after, observation)
-        events += found
-    if is_due:
-        state, found = view.update_view(state, observation)
-        events += found
-    return state, events
 
 
 def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:
