@@ -110,7 +110,7 @@ def _complete(context: click.Context, _argument: click.Parameter, incomplete: st
 
 def _check_count(context: click.Context, _argument: click.Parameter, names: tuple[str, ...]) -> tuple[str, ...]:
     if names[1:] and not context.resilient_parsing and not _is_file(names[0]):
-        raise click.UsageError(f"Got unexpected extra argument{'s' * bool(names[2:])} ({' '.join(names[1:])})")
+        raise click.UsageError(f"Got unexpected extra argument{'s' if names[2:] else ''} ({' '.join(names[1:])})")
     return names
 
 

@@ -164,7 +164,7 @@ def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> 
     # The headline matters more than the name of the cluster.
     room = max(_MIN_NAME_WIDTH, inner - title.cell_length - label.cell_length - 2)
     cluster = line(label, left((moment.name, STRONG), min(cells.widest([moment.name]), room)))
-    live = "● Live" + ", not recorded here" * (width >= _WIDE)
+    live = "● Live" + (", not recorded here" if width >= _WIDE else "")
     status = ("Paused", "bold reverse") if is_paused else (live if moment.is_live else "No data", quiet)
     if moment.first_ns is not None:
         status = f"Until {date_text(moment.now_ns, None)}", quiet

@@ -174,7 +174,7 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
         return f"{node} has not responded for {age_text(evidence.now_ns - observer.last_status_ns)}."
     is_first = observer.phase is Phase.CONNECTING and not observer.epoch
     is_due = is_first and evidence.now_ns - (observer.since_ns or 0) < _FIRST_STATUS_NS
-    return f"Waiting for the first status of {node}." * is_due
+    return f"Waiting for the first status of {node}." if is_due else ""
 
 
 def _without_problem(facts: Facts, tolerance: int | None) -> Summary:

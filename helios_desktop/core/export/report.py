@@ -292,7 +292,9 @@ def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], se
 
 
 def _origin_text(source: Path, manifest: Manifest, clock: Clock) -> str:
-    recorded = f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. " * (not manifest.remarks)
+    recorded = (
+        f"{source.name}, recorded by Helios Desktop {manifest.program or UNKNOWN}. " if not manifest.remarks else ""
+    )
     return f"{recorded}Report written by Helios Desktop {program_version()} on {clock.full(time.time_ns())}."
 
 

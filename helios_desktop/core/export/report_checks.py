@@ -181,7 +181,7 @@ def _leader_text(summary: RangeSummary) -> str:
     else:
         # Only the term proves that there was no election between two reports.
         is_proved = not unknown_ns and spans[0][0].term is not None
-        text = f"The leader was {leaders[0]}{', and there was no election' * is_proved}."
+        text = f"The leader was {leaders[0]}{', and there was no election' if is_proved else ''}."
     return f"{text} For {age_text(unknown_ns)}, the leader is unknown." if unknown_ns else text
 
 
@@ -224,7 +224,7 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
 def _limits_text(measured: Sequence[Measured]) -> str:
     limited = [one for one in measured if one.limit]
     if high := [f"{one.title} ({one.worst} on {one.member}, limit {one.limit})" for one in limited if one.is_high]:
-        others = " The other measurements stayed within their limits." * (len(high) < len(limited))
+        others = " The other measurements stayed within their limits." if len(high) < len(limited) else ""
         return f"Above the limit at times, without causing an incident: {names_text(high)}.{others}"
     return f"No measurement exceeded its limit ({count_text(len(limited))} checked)." if limited else ""
 

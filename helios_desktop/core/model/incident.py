@@ -265,7 +265,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """Return what happened, with its duration if it is over."""
         until_ns = self.until_ns or self.since_ns
         word = "for" if self.times == 1 else "on and off for"
-        word += " at least" * (self.is_logged and not self.is_begin_seen)
+        word += " at least" if self.is_logged and not self.is_begin_seen else ""
         return self.text(f" {word} {length_text(self.since_ns, until_ns)}" if until_ns - self.since_ns >= NS else "")
 
     def text(self, duration: str = "") -> str:

@@ -143,7 +143,7 @@ def programs_of(ca_file: str, period: str, *, needs_sudo: bool) -> dict[str, str
 
 
 def _programs(found: Distribution, period: str, *, needs_sudo: bool) -> dict[str, str]:
-    programs = {"sudo": "sudo " * needs_sudo}
+    programs = {"sudo": "sudo " if needs_sudo else ""}
     if found.unit:
         journal = f"{programs['sudo']}journalctl -u {found.unit}"
         programs |= {"unit": found.unit, "log": f"{journal} {period}", "whole_log": journal}

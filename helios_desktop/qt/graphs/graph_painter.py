@@ -246,7 +246,7 @@ class GraphPainter:
             places = ((x, self._threshold_y + dy, is_right) for dy in (-9, 10) for x, is_right in sides)
             self._place(f"{word} above {definition.quantity.tick(definition.high)}", colour, px, places)
         is_cut = measure_text(definition.title, self._look.measures.body) > self._title_room()
-        words = (definition.title * is_cut, definition.caption, "Log scale" * graph.axis.is_log)
+        words = (definition.title if is_cut else "", definition.caption, "Log scale" if graph.axis.is_log else "")
         corners = [(area.left() + 8, y, False) for y in (area.top() + 13, area.bottom() - 10)]
         corners += [(area.right() - 8, y, True) for _x, y, _is_right in corners]
         text = ". ".join(filter(None, words))

@@ -82,7 +82,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             return what, f"at {body.peer_address}" if body.peer_address else ""
         case NodeRestarted():
             # The row has the time of the report that showed it.
-            earlier = f"{age_text(body.new_uptime_ns)} earlier, " * (body.new_uptime_ns >= 2 * NS)
+            earlier = f"{age_text(body.new_uptime_ns)} earlier, " if body.new_uptime_ns >= 2 * NS else ""
             return f"{subject} restarted", f"{earlier}after an uptime of {age_text(body.old_uptime_ns)}"
         case _:
             return None

@@ -73,7 +73,7 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         "host": (node if host == node else f"{node} ({host})") or "the cluster",
         "peers": members_text([hosts[peer] for peer in state.members if peer not in nodes]) or "the other members",
         "at": time_text(incident.since_ns),
-        "pl": "s" * (len(nodes) > 1),
+        "pl": "s" if len(nodes) > 1 else "",
     }
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
     period, server = _period(incident.since_ns, over_ns), _best_server(state, nodes)

@@ -151,7 +151,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         incident=incident,
         title=_capitalized(title, incident),
         duration=_duration(incident, until_ns, is_lasting=is_lasting) if has_duration else "",
-        period="Since " * (is_lasting and has_end)
+        period=("Since " if is_lasting and has_end else "")
         + _period(incident, over_ns if has_end else None, zone)
         + _status(incident, is_open=incident is lasting),
         label=incident.cause_text,
@@ -187,11 +187,12 @@ def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
         return ""
     length = length_text(incident.since_ns, until_ns)
     if is_lasting:  # "for" cannot follow a title in the present tense
-        return f"({'on and off, ' * (incident.times > 1)}{'at least ' * (not incident.is_begin_seen)}{length} so far)"
+        length = length if incident.is_begin_seen else f"at least {length}"
+        return f"(on and off, {length} so far)" if incident.times > 1 else f"({length} so far)"
     if _is_hindsight(incident):
         return f"for up to {length}"
     is_exact = bool(incident.over_ns) and incident.is_begin_seen
-    about = "about " * (incident.until_ns is None)  # its end can still be corrected
+    about = "about " if incident.until_ns is None else ""  # its end can still be corrected
     span = f"for {about}{length}" if is_exact else f"for at least {length}"
     if _has_other_symptoms(incident):
         return f"with symptoms {span}"  # the cause can have ended much earlier
@@ -284,7 +285,8 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
         return Statement("Unknown.", "The logs show no outage, but they do not show whether writes worked.")
     if not incident.wrote:
         return Statement(
-            "Unknown.", f"No write {'has been' if is_lasting else 'was'} seen during this period." * is_complete
+            "Unknown.",
+            f"No write {'has been' if is_lasting else 'was'} seen during this period." if is_complete else "",
         )
     return _without_interruption(incident, is_lasting=is_lasting, is_complete=is_complete)
 
@@ -308,7 +310,7 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
     if incident.outages > 1:
         return f"That was the longest of {incident.outages} interruptions."
     if incident.is_logged:
-        return "Writes were stopped for at least that long." * outage.is_leaderless
+        return "Writes were stopped for at least that long." if outage.is_leaderless else ""
     if outage.is_refused:
         return "The graph counts refused writes as commits."
     if outage.is_unapplied and not outage.is_leaderless:
@@ -347,12 +349,14 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
         marks += [mark(since_ns, root.begins if root else "The first member was lost"), mark(later_ns, rule.begins)]
     elif rule.begins:
         when = "at this time or later" if _begins_with_last_report(incident, rule, state) else "around this time"
-        marks.append(mark(since_ns, rule.begins)._replace(more=when * rule.begins.startswith("{nodes}")))
+        marks.append(mark(since_ns, rule.begins)._replace(more=when if rule.begins.startswith("{nodes}") else ""))
     seen = "" if incident.is_logged else "by this time"  # a live monitor sees a change only with the next report
     end = _last_mark(incident, rule)
-    last = [mark(over_ns, end)._replace(more=seen * end.startswith("{nodes}"))] if rule.ends and over_ns else []
+    last = (
+        [mark(over_ns, end)._replace(more=seen if end.startswith("{nodes}") else "")] if rule.ends and over_ns else []
+    )
     marks += {
-        one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark, seen * (one.kind == ELECTED_CLUE))
+        one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark, seen if one.kind == ELECTED_CLUE else "")
         for one in incident.clues
         if one.mark
     }.values()

@@ -54,7 +54,7 @@ class LongLink(NamedTuple):
     @property
     def text(self) -> str:
         """A sentence with the evidence."""
-        usual = f", instead of at most {latency_text(two_digits(self.usual_ms))}" * self._has_risen
+        usual = f", instead of at most {latency_text(two_digits(self.usual_ms))}" if self._has_risen else ""
         return f"Round trips between {' and '.join(self.ends)} take about {latency_text(two_digits(self.ms))}{usual}."
 
 

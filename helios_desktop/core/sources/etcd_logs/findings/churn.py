@@ -39,7 +39,7 @@ def election_faults(
         evidence = [new.stays[0].first]
         if one.handover is not None:
             is_probable = one.handover.says is Says.VOTE
-            text = f"{old_name} {'probably ' * is_probable}handed leadership over to {new_name}."
+            text = f"{old_name} {'probably ' if is_probable else ''}handed leadership over to {new_name}."
             lines = tuple(entry.line for entry in (one.handover, *evidence))
             since_ns = min(since_ns, one.handover.at_ns)
             yield LoggedFault(
@@ -129,7 +129,9 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
         phrases: dict[str, list[str]] = {}
         for edit in series:
             is_learner = edit.says is Says.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners
-            phrases.setdefault(edit.says.name.lower() + " as a learner" * is_learner, []).append(past.name(edit.peer))
+            phrases.setdefault(edit.says.name.lower() + (" as a learner" if is_learner else ""), []).append(
+                past.name(edit.peer)
+            )
         detail = ", ".join(f"{members_text(names)} {verb}" for verb, names in phrases.items())
         until_ns, lines = max(done[edit.at_ns] for edit in series), tuple(edit.line for edit in series[:5])
         until = until_ns if until_ns <= end_ns else None

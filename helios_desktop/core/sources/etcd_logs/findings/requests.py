@@ -101,7 +101,7 @@ def request_remarks(members: Sequence[MemberLines], faults: Sequence[LoggedFault
         most = max(chain.from_iterable(in_bursts(lines, _AGAIN_NS) for lines in rejected.values()), key=_count)
         first, last = (date_time_text(at_ns, UTC) for at_ns in (most[0].first_ns, most[-1].last_ns))
         when = f"at {first}" if first == last else f"from {first} to {last}"
-        part = f"{_count(most)} of them " * (_count(most) < count)
+        part = f"{_count(most)} of them " if _count(most) < count else ""
         yield (
             f"The logs show {count_text(count, 'failed TLS handshake')} on {names_text(sorted(rejected))}, "
             f"{part}{when} UTC. That is harmless unless a client cannot connect."
