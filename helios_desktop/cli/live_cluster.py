@@ -267,7 +267,7 @@ class EventCounters:
         elif state.leaderships:
             parts.append(f"{state.leaderships[-1].leader} was leader in term {state.leaderships[-1].term}")
         # The state also has those from before, if logs were read.
-        if outages := [one for one in state.outages if (one.ended_ns or now_ns) >= self._since_ns]:
+        if outages := [outage for outage in state.outages if (outage.ended_ns or now_ns) >= self._since_ns]:
             longest = max(outages, key=lambda outage: outage.weight)
             parts.append(longest.phrase + longest.among(len(outages)))
         if without_data_ns := unknown_ns(state, self._since_ns, state.now_ns):

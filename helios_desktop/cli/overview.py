@@ -42,7 +42,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
             blind_spot = [f"  {escaped(health.blind_spot)}", ""] if health.blind_spot else []
             rows = [*_members(health, state), *blind_spot, *map(" ".join, incidents)]
             # Without the detail, whose durations change each second. A pause of the clients is no change either.
-            causes = [one.cause for one in health.findings] if health.members else health.detail
+            causes = [finding.cause for finding in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
             content = health.headline, writes, health.tolerance, causes, rows
             if content != shown:
@@ -68,7 +68,7 @@ def _add_incidents(lines: deque[tuple[str, str]], events: Iterable[Event]) -> No
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
     """Return a line for each member, those that are lost first, and an empty line."""
-    members = sorted(health.members.values(), key=lambda one: (not one.is_lost, one.id))
+    members = sorted(health.members.values(), key=lambda member: (not member.is_lost, member.id))
     width = max((len(printable(member.id)) for member in members), default=0)
     return [f"  {printable(member.id):{width}}  {_member_status(member, state)}" for member in members] + [""]
 

@@ -164,8 +164,16 @@ def _with_source(callback: Callback, check: Callable[[GivenSource], None], expla
             if connect is not None or list(names) not in ([], ["etcd"]):
                 raise click.UsageError("use either SOURCE or --endpoints, not both.")
             names, connect = (), etcd_endpoints(endpoints)
-        access = {one.name: values.pop(one.name) for one in fields(SourceOptions) if one.name != "name"}
-        demo = {one.name: values.pop(one.name) for one in fields(DemoOptions) if one.name != "has_past"}
+        access = {
+            other_field.name: values.pop(other_field.name)
+            for other_field in fields(SourceOptions)
+            if other_field.name != "name"
+        }
+        demo = {
+            other_field.name: values.pop(other_field.name)
+            for other_field in fields(DemoOptions)
+            if other_field.name != "has_past"
+        }
         given = {key: value for key, value in demo.items() if value is not None and value is not False}
         source = _source(names, connect, SourceOptions(**access), DemoOptions(**given) if given else None)
         check(source)
@@ -203,7 +211,7 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
         raise click.UsageError(
             f"{name} is a recording or a log, which needs no authentication. For a cluster of that name, use --connect."
         )
-    recording, logs = sort_files([_file_name(one) for one in (name, *names[1:])])
+    recording, logs = sort_files([_file_name(argument) for argument in (name, *names[1:])])
     return GivenSource(recording=recording, logs=logs)
 
 

@@ -187,8 +187,10 @@ class ViewContext(QObject):
         return health.since_ns is None or now_ns - health.since_ns >= _CALM_AFTER_NS
 
 
-def _is_same_cluster(one: ClusterSource, other: ClusterSource | None) -> bool:
+def _is_same_cluster(source: ClusterSource, other: ClusterSource | None) -> bool:
     """A live cluster and its replay have the same file, and so has a cluster after signing in again."""
     return (
-        other is not None and one.history == other.history and (one.history is not None or one.config == other.config)
+        other is not None
+        and source.history == other.history
+        and (source.history is not None or source.config == other.config)
     )

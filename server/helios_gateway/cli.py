@@ -140,7 +140,7 @@ def _serve(options: Mapping[str, Any]) -> None:
         if options.get("cluster", ("etcd",)) != ("etcd",):
             raise click.UsageError("use either --cluster or --endpoints, not both")
         arguments[_KEYS["cluster"]] = reading.ConfigArgument("--endpoints", [etcd_endpoints(options["endpoints"])])
-    access = {one.name: options[one.name] for one in dataclasses.fields(SourceOptions) if one.name in options}
+    access = {field.name: options[field.name] for field in dataclasses.fields(SourceOptions) if field.name in options}
 
     def read_config() -> "Config":
         return service.check_files(reading.read_config(file, os.environ, arguments))

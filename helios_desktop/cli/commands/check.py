@@ -135,7 +135,7 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool) -> E
 
     def on_observation(_observation: Observation, _events: object) -> None:
         state = monitor.state
-        reporting = {one.node for one in state.observers.values() if one.report.status is not None}
+        reporting = {observer.node for observer in state.observers.values() if observer.report.status is not None}
         if state.members and state.members.keys() <= reporting:
             is_complete.set()
 

@@ -65,7 +65,7 @@ class TailOptions:
 )
 @click.option(
     "--severity",
-    type=click.Choice([one.name.lower() for one in Severity]),
+    type=click.Choice([severity.name.lower() for severity in Severity]),
     help="Only events of this severity and above.",
 )
 @shared.periodic
@@ -102,7 +102,7 @@ async def command(
         hidden_types=PERIODIC_TYPES if hides_periodic else frozenset(),
         severities=None
         if severity is None
-        else frozenset(one for one in Severity if one >= Severity[severity.upper()]),
+        else frozenset(other_severity for other_severity in Severity if other_severity >= Severity[severity.upper()]),
         nodes=node_names,
     )
     options = TailOptions(as_json, is_raw, events, for_s, TimeRange(since, until))

@@ -43,7 +43,7 @@ class Lines(Widget):
         content = cells.left(self._lines[y] if y < len(self._lines) else "", self.size.width)
         segments = content.render_segments(self.visual_style)
         if self._is_ascii:
-            segments = [one._replace(text=cells.as_ascii(one.text)) for one in segments]
+            segments = [segment._replace(text=cells.as_ascii(segment.text)) for segment in segments]
         return Strip(segments)
 
 

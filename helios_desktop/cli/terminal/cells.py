@@ -43,7 +43,9 @@ def _content(part: Part) -> Content:
         return part
     text, style = (part, "") if isinstance(part, str) else part
     if not text.isprintable():
-        text = "".join(one if one.isprintable() or one == "\N{NO-BREAK SPACE}" else " " for one in text)
+        text = "".join(
+            character if character.isprintable() or character == "\N{NO-BREAK SPACE}" else " " for character in text
+        )
     return Content.styled(text, style) if style and text else Content(text)
 
 
@@ -99,4 +101,8 @@ def widest(parts: Iterable[Part]) -> int:
 def as_ascii(text: str) -> str:
     """Return a text of the same width that any terminal can show."""
     text = text.translate(_ASCII).replace("\N{NO-BREAK SPACE}", " ")
-    return text if text.isascii() else "".join(one if one.isascii() else "?" * widest([one]) for one in text)
+    return (
+        text
+        if text.isascii()
+        else "".join(character if character.isascii() else "?" * widest([character]) for character in text)
+    )

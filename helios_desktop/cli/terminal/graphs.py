@@ -105,7 +105,7 @@ def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
         if key.kind == "measured" and (observer := moment.state.observers.get(key.observer)) and observer.node:
             lines = found.setdefault(key.name, {})
             # A member can have had several addresses.
-            lines[observer.node] = max(lines.get(observer.node, series), series, key=lambda one: one.last_s)
+            lines[observer.node] = max(lines.get(observer.node, series), series, key=lambda series: series.last_s)
         elif key.kind in ("lag", "round_trip") or (
             key.kind == "peer" and key.stat == "p99" and not key.rpc and not key.observer
         ):
@@ -168,12 +168,14 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
     scale, is_log = _scale(traces, graph.unit)
     notes = ["log scale"] * is_log + [f"{len(shown)} of {len(names)} shown"] * (len(shown) < len(names))
 
-    def plot(label: Part, one: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool) -> list[Content]:
-        now = one.now if is_live else None
-        *above, last = _braille(shares, one.values > of.high, colour, rows_each)
+    def plot(
+        label: Part, other_trace: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool
+    ) -> list[Content]:
+        now = other_trace.now if is_live else None
+        *above, last = _braille(shares, other_trace.values > of.high, colour, rows_each)
         values = (
             right((of.text(value), WARNING if (value or 0) > of.high else style), _VALUE_WIDTH)
-            for value, style in ((now, ""), (one.peak, FAINT))
+            for value, style in ((now, ""), (other_trace.peak, FAINT))
         )
         return [*(line(" " * label_width, row) for row in above), line(left(label, label_width), last, *values)]
 
@@ -201,7 +203,7 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
 
 def _scale(traces: Sequence[Trace], unit: str) -> tuple[Callable[[Array], Array], bool]:
     """Return the function from values to shares of the height, the same for all members, and whether it is a log."""
-    values = np.concatenate([np.empty(0), *(one.values for one in traces)])
+    values = np.concatenate([np.empty(0), *(other_trace.values for other_trace in traces)])
     values = values[values > 0]
     peak = max(float(values.max(initial=0)), 100 if unit == "%" else 0) or 1
     if unit != "ms" or not len(values) or peak <= _LOG_RATIO * (median := float(np.median(values))):
@@ -218,7 +220,7 @@ def _braille(shares: Array, is_high: npt.NDArray[np.bool_], colour: str, rows: i
     found = []
     for row in reversed(range(rows)):
         patterns = (_DOTS[0][first] | _DOTS[1][second] for first, second in np.clip(dots - 4 * row, 0, 4).tolist())
-        found.append(_runs([chr(cells.BRAILLE + one) if one else " " for one in patterns], styles))
+        found.append(_runs([chr(cells.BRAILLE + pattern) if pattern else " " for pattern in patterns], styles))
     return found
 
 
@@ -229,7 +231,9 @@ def _runs(characters: Sequence[str], styles: Sequence[str]) -> Content:
 
 def _tick_labels(axis: TimeAxis) -> str:
     cell_s, width, text = 2 * axis.step_s, axis.columns // 2, ""
-    step_s = next((one for one in _TICK_STEPS_S if one / cell_s >= len("00:00:00") + 2), _TICK_STEPS_S[-1])
+    step_s = next(
+        (candidate_s for candidate_s in _TICK_STEPS_S if candidate_s / cell_s >= len("00:00:00") + 2), _TICK_STEPS_S[-1]
+    )
     for at_s in range(math.ceil(axis.start_s / step_s) * step_s, int(axis.now_s) + 1, step_s):
         label = tick_time_text(at_s * NS, step_s, None)
         start = axis.cell(at_s * NS) - len(label) // 2
@@ -242,10 +246,14 @@ def _leader_lane(moment: Moment, axis: TimeAxis) -> Content:
     """Return a line for each leader, with its name if that fits; crosses without a leader; nothing if it is unknown."""
     width = axis.columns // 2
     lane = [(" ", "")] * width
-    intervals = [one for one in leadership_intervals(moment.state) if one.is_known and axis.cell(one.until_ns) >= 0]
-    elections_ns = {one.since_ns for one in moment.state.leaderships if one.elected_ns is not None}
+    intervals = [
+        interval
+        for interval in leadership_intervals(moment.state)
+        if interval.is_known and axis.cell(interval.until_ns) >= 0
+    ]
+    elections_ns = {leadership.since_ns for leadership in moment.state.leaderships if leadership.elected_ns is not None}
     # An outage is drawn last, so that it shows even if it is shorter than a cell.
-    for interval in sorted(intervals, key=lambda one: one.leader is None):
+    for interval in sorted(intervals, key=lambda interval: interval.leader is None):
         first, end = max(0, axis.cell(interval.since_ns)), min(width, axis.cell(interval.until_ns) + 1)
         drawn = [("✕", CRITICAL) if interval.leader is None else ("━", ACCENT)] * (end - first)
         if interval.leader is not None and drawn:

@@ -60,9 +60,9 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
         text = line(moment.names.shorten(what), (moment.names.shorten(f" {more}".rstrip()), QUIET))
         return wrapped(text, width, (indent, FAINT))
 
-    def evidence(one: EvidenceLine) -> list[Content]:
-        cited = wrapped(line((one.citation, FAINT)), width, "    ") if one.citation else []
-        return statement(one.what, one.more, "- ") + cited
+    def evidence(evidence_line: EvidenceLine) -> list[Content]:
+        cited = wrapped(line((evidence_line.citation, FAINT)), width, "    ") if evidence_line.citation else []
+        return statement(evidence_line.what, evidence_line.more, "- ") + cited
 
     def advice(steps: Sequence[Step]) -> list[list[Content]]:
         return [
@@ -71,7 +71,7 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
 
     if incident is None:
         health = moment.health
-        reasons = [one.text for one in health.reasons] + [health.blind_spot] * bool(health.blind_spot)
+        reasons = [reason.text for reason in health.reasons] + [health.blind_spot] * bool(health.blind_spot)
         return [
             *wrapped(line((moment.names.shorten(health.headline), STRONG)), width),
             *statement(health.detail),
@@ -83,7 +83,7 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
     else:
         last_ns = moment.now_ns if incident in moment.state.open_incidents else None
         story = incident_story(incident, replace(moment.state, open_incidents=()), None, last_ns)
-    marks = (statement(one.what, one.more, f"{time_text(one.at_ns, None)}  ") for one in story.marks)
+    marks = (statement(mark.what, mark.more, f"{time_text(mark.at_ns, None)}  ") for mark in story.marks)
     return [
         *wrapped(line((moment.names.shorten(story.title), STRONG), (f" {story.duration}", QUIET)), width),
         *wrapped(line((story.period, QUIET)), width),

@@ -47,52 +47,54 @@ def _count(value: int | None) -> Part:
     return UNKNOWN if value is None else count_text(value)
 
 
-def _fsync(one: _Figures) -> Part:
+def _fsync(figures: _Figures) -> Part:
     graph = GRAPHS["wal_fsync"]
-    value_ms = graph.value(one.report) if one.report.measurements else None
+    value_ms = graph.value(figures.report) if figures.report.measurements else None
     text = "≈" * (value_ms is not None) + latency_text(value_ms)
     return text, f"{STRONG} {WARNING}" if (value_ms or 0) > graph.high else ""
 
 
-def _latency(one: _Figures) -> Part:
-    return latency_text(None if one.node.latency is None else one.node.latency.p99_value_ms)
+def _latency(figures: _Figures) -> Part:
+    return latency_text(None if figures.node.latency is None else figures.node.latency.p99_value_ms)
 
 
-def _database(one: _Figures) -> Part:
-    size = one.report.measurements[-1].size_bytes if one.report.measurements else None
+def _database(figures: _Figures) -> Part:
+    size = figures.report.measurements[-1].size_bytes if figures.report.measurements else None
     if size is None:
         return UNKNOWN
-    share = quota_share(one.report)
+    share = quota_share(figures.report)
     percent = "" if share is None else share_text(round(100 * share))
     return line(
         (percent, WARNING if 100 * (share or 0) > GRAPHS["quota"].high else ""), right((size_text(size), QUIET), 9)
     )
 
 
-def _quota_bar(one: _Figures) -> Part:
-    if (share := quota_share(one.report)) is None:
+def _quota_bar(figures: _Figures) -> Part:
+    if (share := quota_share(figures.report)) is None:
         return UNKNOWN
     filled = round(min(share, 1) * _BAR_WIDTH)
     return line(("━" * filled, QUIET), ("─" * (_BAR_WIDTH - filled), cells.BORDER))
 
 
-def _uptime(one: _Figures) -> Part:
-    started = one.report.started_ns
-    return UNKNOWN if started is None or one.node.uptime_ns is None else rough_age_text(one.now_ns - started.value)
+def _uptime(figures: _Figures) -> Part:
+    started = figures.report.started_ns
+    return (
+        UNKNOWN if started is None or figures.node.uptime_ns is None else rough_age_text(figures.now_ns - started.value)
+    )
 
 
-def _snapshot(one: _Figures) -> Part:
-    return _count((one.node.snapshot and one.node.snapshot.value.index) or None)
+def _snapshot(figures: _Figures) -> Part:
+    return _count((figures.node.snapshot and figures.node.snapshot.value.index) or None)
 
 
-def _version(one: _Figures) -> Part:
-    return (one.report.status and one.report.status.value.version[:12]) or UNKNOWN, QUIET
+def _version(figures: _Figures) -> Part:
+    return (figures.report.status and figures.report.status.value.version[:12]) or UNKNOWN, QUIET
 
 
 _COLUMNS: Final[tuple[tuple[str, Callable[[_Figures], Part], bool], ...]] = (
-    ("TERM", lambda one: _count(one.node.term), False),
-    ("LAG", lambda one: _count(one.node.lag), True),
-    ("APPLIED", lambda one: _count(one.node.last_applied), False),
+    ("TERM", lambda figures: _count(figures.node.term), False),
+    ("LAG", lambda figures: _count(figures.node.lag), True),
+    ("APPLIED", lambda figures: _count(figures.node.last_applied), False),
     ("FSYNC P99", _fsync, True),
     ("LATENCY P99", _latency, True),
     ("QUOTA", _quota_bar, False),
@@ -119,7 +121,11 @@ def member_rows(moment: Moment, width: int, max_rows: int) -> list[Content]:
     columns: list[list[Part]] = []
     # A problem that is not in the headline matters more than the last columns.
     in_headline = moment.health.findings[0].nodes if moment.health.findings else ()
-    labels = (f"  {one.label}" for one in members if one.label and not one.is_lost and one.id not in in_headline)
+    labels = (
+        f"  {member.label}"
+        for member in members
+        if member.label and not member.is_lost and member.id not in in_headline
+    )
     room = width - starts[0].cell_length - cells.widest(labels)
     for heading, value, is_essential in _COLUMNS:
         column: list[Part] = [(heading, FAINT), *map(value, figures)]

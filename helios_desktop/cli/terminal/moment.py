@@ -57,7 +57,13 @@ class Moment:
         """The members: first those with a problem, then the leader, then the others."""
         found = [self.health.members.get(name) or MemberHealth(name) for name in self.state.nodes]
         return sorted(
-            found, key=lambda one: (not one.is_lost, not self.has_problem(one), one.role is not Role.LEADER, one.id)
+            found,
+            key=lambda member: (
+                not member.is_lost,
+                not self.has_problem(member),
+                member.role is not Role.LEADER,
+                member.id,
+            ),
         )
 
     @cached_property
@@ -67,7 +73,9 @@ class Moment:
 
     def has_problem(self, member: MemberHealth) -> bool:
         """Return whether a member needs attention."""
-        return any(member.id in one.nodes and one.level is not Health.HEALTHY for one in self.health.findings)
+        return any(
+            member.id in finding.nodes and finding.level is not Health.HEALTHY for finding in self.health.findings
+        )
 
     def name_of(self, member: str, width: int) -> str:
         """Return the short name of a member in at most `width` cells."""
@@ -84,7 +92,7 @@ class Moments:
         self._source = source
         self._log: EventLog | None = source.log if events else None
         self._next = source.log.end
-        self._incidents = {one.key: one for one in incidents}
+        self._incidents = {incident.key: incident for incident in incidents}
         self._events = tuple(reversed(events))
 
     def take(self) -> Moment:
@@ -94,9 +102,13 @@ class Moments:
         self._log, self._next = log, log.end
         self._events = (*reversed(events), *self._events)[:MAX_ROWS]
         reported = (event.body for event in events if isinstance(event.body, Incident))
-        known = self._incidents | {one.key: one for one in (*reported, *state.recent_incidents, *state.open_incidents)}
-        incidents = sorted(known.values(), key=lambda one: (one not in state.open_incidents, -one.since_ns))[:MAX_ROWS]
-        self._incidents = {one.key: one for one in incidents}
+        known = self._incidents | {
+            incident.key: incident for incident in (*reported, *state.recent_incidents, *state.open_incidents)
+        }
+        incidents = sorted(
+            known.values(), key=lambda incident: (incident not in state.open_incidents, -incident.since_ns)
+        )[:MAX_ROWS]
+        self._incidents = {incident.key: incident for incident in incidents}
         name, label = source.config.name, environment_of(source)
         first_ns = source.first_ns if isinstance(source, Replay) else None
         return Moment(name, label, state, source.series, source.now_ns(), tuple(incidents), self._events, first_ns)

@@ -86,14 +86,18 @@ def listed(moment: Moment) -> list[Incident | None]:
 
 def selected_row(moment: Moment, choices: Choices) -> int:
     """Return the position of the selection in `listed`."""
-    chosen = (row for row, one in enumerate(listed(moment)) if one and one.key == choices.selected)
+    chosen = (row for row, incident in enumerate(listed(moment)) if incident and incident.key == choices.selected)
     return next(chosen, present_row(moment))
 
 
 def present_row(moment: Moment) -> int:
     """Return the row that is selected until the user chooses one: the worst problem that lasts, or else the first."""
     rows, open_incidents = listed(moment), moment.state.open_incidents
-    lasting = {row: one for row, one in enumerate(rows) if one and one in open_incidents and one.over_ns is None}
+    lasting = {
+        row: incident
+        for row, incident in enumerate(rows)
+        if incident and incident in open_incidents and incident.over_ns is None
+    }
     return max(lasting, key=lambda row: lasting[row].severity) if lasting and rows[0] is not None else 0
 
 
@@ -231,7 +235,7 @@ def _incidents(moment: Moment, choices: Choices, width: int, height: int) -> lis
 
 def _text_panel(moment: Moment, choices: Choices, width: int) -> tuple[str, list[Content]]:
     if choices.mode == "why":
-        incident = next((one for one in moment.incidents if one.key == choices.selected), None)
+        incident = next((incident for incident in moment.incidents if incident.key == choices.selected), None)
         return "Why?", why_rows(moment, incident, min(width, _MAX_TEXT_WIDTH))
     if choices.mode == "events":
         rows = [event_row(moment, event, width) for event in moment.events]

@@ -87,7 +87,9 @@ def seems_over(key: AlertKey, state: ClusterState) -> bool:
         # The quorum can be back long before the last member is.
         can_write = state.health.writes in {Writes.WORKING, Writes.IDLE}
         return not incidents or (can_write and _scope(subject) is Scope.EFFECT)
-    return member.reachability is Reachability.REACHABLE and not any(subject in one.nodes for one in incidents)
+    return member.reachability is Reachability.REACHABLE and not any(
+        subject in incident.nodes for incident in incidents
+    )
 
 
 def _scope(cause: str) -> Scope | None:

@@ -55,7 +55,14 @@ class SentAlert(Struct, frozen=True):
         stage = self.delivered.get(channel)
         if stage is None:
             return None
-        return next((one for one in (self.active, self.resolved) if one and _stage(one) > stage), None)
+        return next(
+            (
+                notification
+                for notification in (self.active, self.resolved)
+                if notification and _stage(notification) > stage
+            ),
+            None,
+        )
 
 
 NotificationLog = Annotated[dict[str, SentAlert], Meta(max_length=MAX_ENTRIES)]
@@ -115,18 +122,18 @@ def merged(own: NotificationLog, other: NotificationLog) -> NotificationLog:
     return own | {key: _merged(own[key], entry) if key in own else entry for key, entry in other.items()}
 
 
-def _merged(one: SentAlert, other: SentAlert) -> SentAlert:
+def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
     def order(notification: Notification) -> tuple[Stage, bool, int, str, list[str]]:
         earliness = -(notification.until_ns or 0)
         return _stage(notification), notification.is_end_seen, earliness, notification.text, sorted(notification.nodes)
 
     return replace(
-        one,
-        active=max(one.active, other.active, key=order),
-        resolved=max(filter(None, (one.resolved, other.resolved)), key=order, default=None),
+        alert,
+        active=max(alert.active, other.active, key=order),
+        resolved=max(filter(None, (alert.resolved, other.resolved)), key=order, default=None),
         delivered={
-            channel: max(one.delivered.get(channel, _NOTHING), other.delivered.get(channel, _NOTHING))
-            for channel in {*one.delivered, *other.delivered}
+            channel: max(alert.delivered.get(channel, _NOTHING), other.delivered.get(channel, _NOTHING))
+            for channel in {*alert.delivered, *other.delivered}
         },
     )
 

@@ -158,7 +158,7 @@ class Notifier:
             elif self._sends(entry):
                 entries[key] = self._ended(key, entry, source.state, alerts, changed)
         due = ((key, channel) for key, entry in entries.items() for channel in channels if entry.due(channel))
-        self._checks_due = Counter({one: self._checks_due[one] + 1 for one in due})
+        self._checks_due = Counter({channel: self._checks_due[channel] + 1 for channel in due})
         self._replace(entries)
 
     def _ended(
@@ -200,8 +200,8 @@ class Notifier:
 
     def _due(self, channel: AlertChannel) -> dict[str, Notification]:
         return {
-            key: one
-            for key, one in self._undelivered(channel).items()
+            key: notification
+            for key, notification in self._undelivered(channel).items()
             if self._sends(self._entries[key]) or self._checks_due[key, channel] > STANDBY_CHECKS
         }
 
@@ -257,7 +257,7 @@ class Notifier:
                 await self._wake[channel].wait()
                 continue
             # The oldest first, unless it has failed: a receiver that rejects one notification still gets the others.
-            key = min(due, key=lambda one: attempts[one])
+            key = min(due, key=lambda candidate: attempts[candidate])
             try:
                 await deliver(channel, self._settings(), due[key])
             except DeliveryError as error:

@@ -208,9 +208,11 @@ def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
     """Forget the observer that was closed first, if there are too many. Changing member lists add them without end."""
     if len(state.observers) < MAX_OBSERVERS or observer in state.observers:
         return state
-    closed = (one for one in state.observers.values() if one.phase is Phase.CLOSED)
-    oldest = min(closed, key=lambda one: (one.since_ns or 0, one.name), default=None)
-    return replace(state, observers={name: one for name, one in state.observers.items() if one is not oldest})
+    closed = (observer for observer in state.observers.values() if observer.phase is Phase.CLOSED)
+    oldest = min(closed, key=lambda observer: (observer.since_ns or 0, observer.name), default=None)
+    return replace(
+        state, observers={name: observer for name, observer in state.observers.items() if observer is not oldest}
+    )
 
 
 def _observer(state: ClusterState, name: str, announced: str) -> ObserverState:
@@ -236,10 +238,10 @@ def _check_cluster(
     cluster_id, known = reading.report.cluster_id, before.other_cluster
     if cluster_id:
         others = {
-            one.report.cluster_id
-            for one in state.observers.values()
-            if one.name != before.name and one.report.cluster_id
-            if not one.is_stale or (one.report.status is None and one.phase in CONNECTED)
+            observer.report.cluster_id
+            for observer in state.observers.values()
+            if observer.name != before.name and observer.report.cluster_id
+            if not observer.is_stale or (observer.report.status is None and observer.phase in CONNECTED)
         }
         known = None if not others or cluster_id in others else known or Sourced(cluster_id, observation)
     if known is None:
@@ -250,15 +252,17 @@ def _check_cluster(
 def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState:
     """Give the observers of members that have never responded their node, if `report` lists their address."""
     unknown = [
-        one
-        for one in state.observers.values()
-        if one.node is None and one.capabilities.is_own_process and one.other_cluster is None
+        observer
+        for observer in state.observers.values()
+        if observer.node is None and observer.capabilities.is_own_process and observer.other_cluster is None
     ]
     if not unknown or report.members is None:
         return state
     nodes = {member.address: member.id for member in report.members.value}
     found = {
-        one.name: replace(one, report=replace(one.report, node=nodes[one.name])) for one in unknown if one.name in nodes
+        observer.name: replace(observer, report=replace(observer.report, node=nodes[observer.name]))
+        for observer in unknown
+        if observer.name in nodes
     }
     return replace(state, observers={**state.observers, **found}) if found else state
 
@@ -301,7 +305,7 @@ def _connection_events(
 
 def _end_gaps(state: ClusterState, removed: frozenset[str]) -> ClusterState:
     """End the open gaps of the observers of removed members."""
-    names = frozenset(name for name, one in state.observers.items() if one.node in removed or name in removed)
+    names = frozenset(name for name, observer in state.observers.items() if observer.node in removed or name in removed)
     return replace(state, gaps=end_gaps_of_removed(state.gaps, state.now_ns, names)) if names else state
 
 
@@ -357,7 +361,10 @@ def _fold_tick(state: ClusterState, observation: Observation) -> Step:
 
 def _reset_simulation(state: ClusterState) -> ClusterState:
     """Forget the cluster that the demo gateway simulated until it restarted, with all reports about it."""
-    observers = {name: _without_report(one) if one.is_simulated else one for name, one in state.observers.items()}
+    observers = {
+        name: _without_report(observer) if observer.is_simulated else observer
+        for name, observer in state.observers.items()
+    }
     return view.reset_cluster(replace(state, observers=observers, pending_events=MappingProxyType({})))
 
 

@@ -36,10 +36,14 @@ def restore_foreign(stored: bytes) -> ClusterState:
     """Return a state that knows the servers and their last reports, but no past. Raises `CheckpointError`."""
     try:
         read = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES), type=_AnyState)
-        found = dict.fromkeys(one for one in _observations_in(read.observers) if 0 <= one.received_ns <= read.now_ns)
+        found = dict.fromkeys(
+            observation
+            for observation in _observations_in(read.observers)
+            if 0 <= observation.received_ns <= read.now_ns
+        )
     except (zlib.error, *DECODE_ERRORS) as error:
         raise CheckpointError(str(error)) from None
-    observations = sorted(found, key=lambda one: one.received_ns)[-_MAX_OBSERVATIONS:]
+    observations = sorted(found, key=lambda observation: observation.received_ns)[-_MAX_OBSERVATIONS:]
     state = ClusterState()
     for observation in observations:
         name = observation.observer
@@ -52,8 +56,8 @@ def restore_foreign(stored: bytes) -> ClusterState:
         state, _events = fold(state, observation)
     # Most observations between these are missing: nothing was seen steadily, and no outage or incident is proved.
     observers = {
-        name: one if one.steady_ns is None else replace(one, steady_ns=one.last_status_ns)
-        for name, one in state.observers.items()
+        name: observer if observer.steady_ns is None else replace(observer, steady_ns=observer.last_status_ns)
+        for name, observer in state.observers.items()
     }
     return ClusterState(now_ns=read.now_ns, observers=observers, members=state.members, nodes=state.nodes)
 

@@ -42,12 +42,14 @@ class Summary(NamedTuple):
 
 def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> Summary:
     """Return the level, the headline and the detail. `findings` are sorted, most important first."""
-    problems = [one for one in findings if one.level is not Health.HEALTHY]
+    problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
     if not problems:
         is_past = facts.evidence.capabilities.has_hindsight
         return _without_logged_problem(facts) if is_past else _without_problem(facts, tolerance)
     first, *others = problems
-    causes = [f"{one.headline}." for one in others if RULES[one.cause].scope is not Scope.EFFECT][:_MAX_CAUSES]
+    causes = [f"{finding.headline}." for finding in others if RULES[finding.cause].scope is not Scope.EFFECT][
+        :_MAX_CAUSES
+    ]
     if first.level is Health.CRITICAL:
         is_said = RULES[first.cause].scope is Scope.EFFECT or "writes" in first.headline.lower()
         is_said = is_said or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
@@ -62,29 +64,39 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
     """Return the view before any member is known: what each address does, and what helps."""
     names: dict[str, list[str]] = {}
     # A member that runs says most about the cluster.
-    for one in sorted(state.observers.values(), key=lambda one: one.phase is not Phase.LIVE):
-        if one.is_down or one.phase is Phase.REJECTED:
-            cause = Cause.STATUS_TIMED_OUT if one.phase is Phase.LIVE else one.cause
-            text = str(explain(cause, one.detail.removeprefix(f"{one.name}: "), one.server, one.diagnosis))
+    for observer in sorted(state.observers.values(), key=lambda observer: observer.phase is not Phase.LIVE):
+        if observer.is_down or observer.phase is Phase.REJECTED:
+            cause = Cause.STATUS_TIMED_OUT if observer.phase is Phase.LIVE else observer.cause
+            text = str(
+                explain(cause, observer.detail.removeprefix(f"{observer.name}: "), observer.server, observer.diagnosis)
+            )
             # A member that accepts no client can still serve its metrics on another port.
-            latest = one.report.measurements[-1] if one.phase is Phase.LIVE and one.report.measurements else None
+            latest = (
+                observer.report.measurements[-1]
+                if observer.phase is Phase.LIVE and observer.report.measurements
+                else None
+            )
             if latest is not None and (limit := limit_text("It", latest)):
                 text = (
                     f"The member is not accepting new clients. {limit} Find the client that has the most connections."
                 )
-            names.setdefault(" ".join(found.text for found in one.report.conditions) or text, []).append(one.name)
+            names.setdefault(" ".join(found.text for found in observer.report.conditions) or text, []).append(
+                observer.name
+            )
     sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
     return ClusterHealth(detail=" ".join(sentences)) if sentences else ClusterHealth()
 
 
 def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | None:
     """Return the open incident of the most important problem, or of its cause."""
-    lasting = [one for one in state.open_incidents if one.back_ns is None]
+    lasting = [incident for incident in state.open_incidents if incident.back_ns is None]
     for finding in health.findings:
-        if finding.level is not Health.HEALTHY and (same := [one for one in lasting if one.cause == finding.cause]):
-            return max(same, key=lambda one: len({*one.nodes} & {*finding.nodes}))
+        if finding.level is not Health.HEALTHY and (
+            same := [incident for incident in lasting if incident.cause == finding.cause]
+        ):
+            return max(same, key=lambda incident: len({*incident.nodes} & {*finding.nodes}))
     is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
-    return max(lasting, key=lambda one: (one.severity, one.since_ns), default=None) if is_wrong else None
+    return max(lasting, key=lambda incident: (incident.severity, incident.since_ns), default=None) if is_wrong else None
 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
@@ -92,7 +104,7 @@ def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
     if health.is_partial:
         return None  # the member may have had its role for much longer than the monitor has watched
     incident = headline_incident(state, health)
-    named = (one.cause for one in health.findings if one.headline == health.headline)
+    named = (finding.cause for finding in health.findings if finding.headline == health.headline)
     return incident.since_ns if incident is not None and incident.cause in named else health.since_ns
 
 
@@ -101,13 +113,17 @@ def find_blind_spot(evidence: Evidence) -> str:
     text, now_ns = evidence.capabilities.without_metrics, evidence.now_ns
     due_ns = evidence.paced(_METRICS_DUE_NS)
     settled = {
-        node: one.report.measured
-        for node, one in evidence.valid.items()
-        if now_ns - max(one.steady_ns or 0, one.opened_ns or 0) >= due_ns
+        node: observer.report.measured
+        for node, observer in evidence.valid.items()
+        if now_ns - max(observer.steady_ns or 0, observer.opened_ns or 0) >= due_ns
     }
     if not (text and settled):
         return ""
-    unmeasured = [node for node, one in settled.items() if one is None or now_ns - one.received_ns >= due_ns]
+    unmeasured = [
+        node
+        for node, observation in settled.items()
+        if observation is None or now_ns - observation.received_ns >= due_ns
+    ]
     unobserved = [
         node
         for node, member in evidence.state.members.items()
@@ -124,8 +140,8 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
     text = facts.writes.text
     if facts.writes.writes is Writes.UNKNOWN:
         return "An election is in progress." if facts.leadership.exists is False else text
-    if any(one.reachability is Reachability.PARTITIONED for one in facts.members.values()):
-        side = [node for node, one in facts.members.items() if one.reachability is Reachability.REACHABLE]
+    if any(member.reachability is Reachability.PARTITIONED for member in facts.members.values()):
+        side = [node for node, member in facts.members.items() if member.reachability is Reachability.REACHABLE]
         if (
             facts.writes.writes is Writes.WORKING
             and len(facts.evidence.voters.intersection(side)) >= facts.evidence.quorum
@@ -137,7 +153,7 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
         return f"{text} The cluster tolerates {plural(tolerance, 'failure') if tolerance else 'no failure'}."
     if tolerance:
         return f"{text.removesuffix('.')}, and the cluster tolerates {plural(tolerance, 'failure')}."
-    if any(one.is_lost for one in facts.members.values()):
+    if any(member.is_lost for member in facts.members.values()):
         return f"{text} One more failure stops them."
     return f"{text.removesuffix('.')}, {'and' if facts.writes.writes is Writes.SLOW else 'but'} any failure stops them."
 
@@ -189,13 +205,13 @@ def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
         return _without_leader(facts)
     leader = "There is a leader." if leadership.leader is None else f"{leadership.leader} is leader."
     unknown = [
-        one
-        for node, one in facts.members.items()
-        if one.reachability is not Reachability.REACHABLE and not evidence.has_joined(node, _JOINING_NS)
+        member
+        for node, member in facts.members.items()
+        if member.reachability is not Reachability.REACHABLE and not evidence.has_joined(node, _JOINING_NS)
     ]
     if not unknown and (doubt := max((_doubt_about_clients(evidence, node) for node in facts.members), default="")):
         return Summary(Health.UNKNOWN, "Unknown", f"{leader} {doubt} {facts.writes.text}")
-    unseen = next((one for one in state.open_incidents if _may_go_on(one, facts)), None)
+    unseen = next((incident for incident in state.open_incidents if _may_go_on(incident, facts)), None)
     if not unknown and unseen is not None:
         return Summary(Health.UNKNOWN, "Unknown", f"{leader} It is unknown whether this is over: {unseen.sentence}")
     if not unknown and facts.writes.writes is not Writes.UNKNOWN and not evidence.is_partial:

@@ -357,7 +357,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     @property
     def names_by_id(self) -> dict[str, str]:
         """The names of the members, by the ids that their logs have for them."""
-        return {one.member_id: node for node, one in self.members.items() if one.member_id != node}
+        return {member.member_id: node for node, member in self.members.items() if member.member_id != node}
 
     @property
     def has_hindsight(self) -> bool:
@@ -366,7 +366,9 @@ class ClusterState(Struct, frozen=True, gc=False):
 
     def role_text(self, role: Role) -> str:
         """Return what the role of one of its members is called, in lower case."""
-        return next((one.capabilities.role_text(role) for one in self.observers.values() if one.node), role.value)
+        return next(
+            (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value
+        )
 
     @property
     def is_simulated(self) -> bool:

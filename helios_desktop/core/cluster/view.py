@@ -78,7 +78,7 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
             state = replace(state, term=None, members={}, nodes={}, writes=WriteHistory())
     if has_status or new.members is not old.members:
         state, changes = after_member_list(state, before, after)
-        events += (inferred("peer_change", one.peer_id, one, observation, old.last_report) for one in changes)
+        events += (inferred("peer_change", change.peer_id, change, observation, old.last_report) for change in changes)
     if has_status and new.node in state.members:
         state = replace(state, writes=track_progress(state.writes, after))
     term = new.present_term
@@ -119,7 +119,8 @@ def _after(event: Event, observer: ObserverState | None) -> Event:
 def _with_restart(state: ClusterState, change: MemberChange) -> ClusterState:
     """Remember a restart once, although each observer of the member reports it."""
     is_known = any(
-        (one.kind, one.node) == (change.kind, change.node) and one.at_ns > change.after_ns for one in state.changes
+        (member_change.kind, member_change.node) == (change.kind, change.node) and member_change.at_ns > change.after_ns
+        for member_change in state.changes
     )
     return state if is_known else with_change(state, change)
 
@@ -140,9 +141,9 @@ def end_hindsight(state: ClusterState) -> ClusterState:
         now_ns=state.now_ns,
         leaderships=past.leaderships,
         outages=state.outages,
-        blind_spans=(*(one for one in state.blind_spans if one.until_ns is not None), BlindSpan(state.now_ns)),
+        blind_spans=(*(span for span in state.blind_spans if span.until_ns is not None), BlindSpan(state.now_ns)),
         role_spans=past.role_spans,
-        open_incidents=tuple(replace(one, is_logged=False) for one in state.open_incidents),
+        open_incidents=tuple(replace(incident, is_logged=False) for incident in state.open_incidents),
         logged_until_ns=state.now_ns,
     )
 
@@ -277,7 +278,7 @@ def _is_lost(facts: Facts, node: str) -> bool:
 
 def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     state, evidence, leadership = facts.state, facts.evidence, facts.leadership
-    findings.sort(key=lambda one: _LEVELS.index(one.level))
+    findings.sort(key=lambda finding: _LEVELS.index(finding.level))
     members = {node: _with_label(member, findings) for node, member in facts.members.items()}
     voters = [members[node].reachability for node in evidence.voters]
     left = sum(not members[node].is_lost for node in evidence.voters)
@@ -286,9 +287,15 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
         tolerance = 0
     level, headline, detail, is_partial = sum_up(facts, findings, tolerance)
-    reasons = [Reason(one.text, one.level, next(iter(one.nodes), ""), one.evidence) for one in findings]
-    explained = {node for one in findings if one.level is not Health.HEALTHY for node in one.nodes}
-    reasons += (one.reason for one in members.values() if one.reason and not (one.is_lost and one.id in explained))
+    reasons = [
+        Reason(finding.text, finding.level, next(iter(finding.nodes), ""), finding.evidence) for finding in findings
+    ]
+    explained = {node for finding in findings if finding.level is not Health.HEALTHY for node in finding.nodes}
+    reasons += (
+        member.reason
+        for member in members.values()
+        if member.reason and not (member.is_lost and member.id in explained)
+    )
     return ClusterHealth(
         level,
         headline,
@@ -311,9 +318,16 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
 
 
 def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHealth:
-    own = (one for one in findings if member.id in one.nodes and RULES[one.cause].scope is not Scope.EFFECT)
+    own = (
+        finding for finding in findings if member.id in finding.nodes and RULES[finding.cause].scope is not Scope.EFFECT
+    )
     label = next(
-        (one.label for one in own if one.level is not Health.HEALTHY or RULES[one.cause].scope is Scope.CONDITION), ""
+        (
+            finding.label
+            for finding in own
+            if finding.level is not Health.HEALTHY or RULES[finding.cause].scope is Scope.CONDITION
+        ),
+        "",
     )
     return replace(member, label=label) if label else member
 
@@ -350,7 +364,9 @@ def _leader_events(before: ClusterState, after: ClusterState, observation: Obser
     if new is not None and (old is None or old.leader != new.leader or (old.term or new.term) != new.term):
         known = before.observers.get(observation.observer)
         statuses = () if known is None else known.report.statuses
-        earlier = [one.after_ns for one in statuses if (one.term or 0) < (new.term or 0) or one.has_leader is False]
+        earlier = [
+            status.after_ns for status in statuses if (status.term or 0) < (new.term or 0) or status.has_leader is False
+        ]
         body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
         event = inferred("leader_change", new.leader, body, observation, None)
         yield replace(event, after_ns=max(earlier, default=None) if known and known.node == new.leader else began_ns)

@@ -134,8 +134,10 @@ def needs_login(addresses: Sequence[Address]) -> bool:
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:
     """Return the addresses, with TLS if there are settings for it and the scheme leaves that open, like `etcd://`."""
     return tuple(
-        replace(one, scheme="https") if tls.is_requested and one.source and not (one.is_ssh or one.is_plain) else one
-        for one in addresses
+        replace(address, scheme="https")
+        if tls.is_requested and address.source and not (address.is_ssh or address.is_plain)
+        else address
+        for address in addresses
     )
 
 

@@ -299,7 +299,9 @@ def _tls(source: SourceOptions, saved_cluster: SavedCluster | None) -> Tls:
 
 def _check_tls_options(source: SourceOptions, addresses: Sequence[Address]) -> None:
     # For etcd they are ignored, as etcdctl does, since they often come from the environment.
-    if (source.ca_file or source.tls_server_name) and not any(one.is_encrypted or one.is_plain for one in addresses):
+    if (source.ca_file or source.tls_server_name) and not any(
+        address.is_encrypted or address.is_plain for address in addresses
+    ):
         option = "A CA file" if source.ca_file else "A TLS server name"
         listed = ", ".join(map(str, addresses))
         raise InvalidSourceError(f"{option} has no effect with {listed}: use https://, or leave it out.")

@@ -131,7 +131,10 @@ def _template_values(
     summary, span = recorded.summary, recorded.span
     manifest, reader, sessions, missing = recorded.manifest, recorded.reader, summary.sessions, summary.missing
     described = _described(summary, about)
-    stories = [incident_story(one.incident, _end_state(one, summary), clock.zone, one.end_ns) for one in described]
+    stories = [
+        incident_story(incident.incident, _end_state(incident, summary), clock.zone, incident.end_ns)
+        for incident in described
+    ]
     main = described[0].incident if len(described) == 1 else None
     curves = [Curves(_overlap(story.range_ns, span), story.graphs) for story in stories]
     overview = [] if main is not None else [Curves(span, ("latency", "wal_fsync", "commit_rate"))]
@@ -176,14 +179,18 @@ def _template_values(
 
 def _described(summary: RangeSummary, about: tuple[str, int] | None) -> list[ReportedIncident]:
     """Return the incidents that are described in full, oldest first."""
-    chosen = [one for one in summary.incidents if one.incident.key == about]
+    chosen = [row for row in summary.incidents if row.incident.key == about]
     chosen = chosen or sorted(summary.incidents, key=report_summary.importance)[-MAX_STORIES:]
-    return sorted(chosen, key=lambda one: one.incident.since_ns)
+    return sorted(chosen, key=lambda row: row.incident.since_ns)
 
 
-def _end_state(one: ReportedIncident, summary: RangeSummary) -> ClusterState:
+def _end_state(incident: ReportedIncident, summary: RangeSummary) -> ClusterState:
     """Return the last state of its session. What was open at the end of an earlier session was no longer watched."""
-    return one.session.end if one.session is summary.sessions[-1] else replace(one.session.end, open_incidents=())
+    return (
+        incident.session.end
+        if incident.session is summary.sessions[-1]
+        else replace(incident.session.end, open_incidents=())
+    )
 
 
 def _overlap(wanted: Range, span: Range) -> Range:

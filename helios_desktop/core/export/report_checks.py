@@ -74,12 +74,12 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
     """Return what was checked; None if there was an incident, or no member is known. Fill `curves` first."""
     if summary.incidents or not any(session.end.members for session in summary.sessions):
         return None
-    measured = {one.keys[0]: found for one in curves if (found := _worst(one, summary.end))}
-    missing = [GRAPHS[key].title for one in curves if (key := one.keys[0]) in GRAPHS and key not in measured]
+    measured = {graph.keys[0]: found for graph in curves if (found := _worst(graph, summary.end))}
+    missing = [GRAPHS[key].title for graph in curves if (key := graph.keys[0]) in GRAPHS and key not in measured]
     seen, unseen = _rules_without_graphs(summary.sessions, measured)
     length = age_text(_observed_ns(summary))
     members, leader, writes = _members_text(summary), _leader_text(summary), _writes_text(summary)
-    if logged_ns := sum(_overlap_ns(one, 0, one.end.logged_until_ns or 1) for one in summary.sessions):
+    if logged_ns := sum(_overlap_ns(part, 0, part.end.logged_until_ns or 1) for part in summary.sessions):
         logged = f"For {age_text(logged_ns)} there are only logs, which show neither writes nor measurements."
         writes = f"{logged} After that: {writes[0].lower()}{writes[1:]}"
     findings = [("Period", _period_text(summary, length)), ("Members", members), ("Leader", leader), ("Writes", writes)]
@@ -96,7 +96,7 @@ def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked
         f"no incidents in {length}{gaps}. {members} {leader} {writes}",
         f"{limits} {short}".strip(),
     ]
-    rows = sorted(measured.values(), key=lambda one: not one.limit)
+    rows = sorted(measured.values(), key=lambda measured: not measured.limit)
     return Checked(findings, rows, list(filter(None, unchecked)), list(filter(None, lines)))
 
 
@@ -122,7 +122,7 @@ def _observed_ns(summary: RangeSummary) -> int:
 
 def _unknown_ns(summary: RangeSummary, known_ns: int) -> int:
     """Return the rest of the observed time; 0 if the wait for the first reports explains it."""
-    wait_ns = min(_MAX_WAIT_NS, max((one.valid_ns for one in summary.end.observers.values()), default=0))
+    wait_ns = min(_MAX_WAIT_NS, max((observer.valid_ns for observer in summary.end.observers.values()), default=0))
     unknown_ns = _observed_ns(summary) - known_ns
     return unknown_ns if unknown_ns > wait_ns * len(summary.sessions) or not known_ns else 0
 
@@ -145,7 +145,7 @@ def _members_text(summary: RangeSummary) -> str:
     steady = [node for node in nodes if known_ns[node] and not _unknown_ns(summary, known_ns[node])]
     never = [node for node in nodes if not known_ns[node]]
     partly = [node for node in nodes if node not in steady and node not in never]
-    reporting = {one.node for session in summary.sessions for one in session.end.observers.values()}
+    reporting = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
     # A quiet log does not prove that its member took part.
     verdict = "The logs do not show {} down or cut off." if summary.end.has_hindsight else "{} took part throughout."
     names = members_text(steady, "or" if summary.end.has_hindsight else "and")
@@ -205,14 +205,16 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
     kind, lines = GRAPH_KINDS[curves.keys[0]], curves.of(curves.keys[0])
     if not lines or lines[0][0].kind == "rpc_range":  # no rule checks these
         return None
-    values = {line_name(key, state): float(one.low.min() if kind.is_low_bad else one.high.max()) for key, one in lines}
+    values = {
+        line_name(key, state): float(curve.low.min() if kind.is_low_bad else curve.high.max()) for key, curve in lines
+    }
     worst = min(values.values()) if kind.is_low_bad else max(values.values())
     names = [name for name, value in values.items() if value == worst]
     return Measured(
         kind.title,
         kind.extreme_text(worst),
         "lowest" if kind.is_low_bad else "peak",
-        kind.text(float(np.median(np.concatenate([one.high[one.columns] for _key, one in lines])))),
+        kind.text(float(np.median(np.concatenate([curve.high[curve.columns] for _key, curve in lines])))),
         kind.text(kind.high) if math.isfinite(kind.high) else "",
         "all" if len(names) == len(state.members) > 1 else members_text(sorted(names)),
         sum(curve.samples for _key, curve in lines),
@@ -222,15 +224,21 @@ def _worst(curves: Curves, state: ClusterState) -> Measured | None:
 
 
 def _limits_text(measured: Sequence[Measured]) -> str:
-    limited = [one for one in measured if one.limit]
-    if high := [f"{one.title} ({one.worst} on {one.member}, limit {one.limit})" for one in limited if one.is_high]:
+    limited = [measurement for measurement in measured if measurement.limit]
+    if high := [
+        f"{measured.title} ({measured.worst} on {measured.member}, limit {measured.limit})"
+        for measured in limited
+        if measured.is_high
+    ]:
         others = " The other measurements stayed within their limits." if len(high) < len(limited) else ""
         return f"Above the limit at times, without causing an incident: {names_text(high)}.{others}"
     return f"No measurement exceeded its limit ({count_text(len(limited))} checked)." if limited else ""
 
 
 def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: Sequence[str]) -> str:
-    found = {line_name(key, summary.end) for one in curves if one.keys[0] in GRAPHS for key, _ in one.of(one.keys[0])}
+    found = {
+        line_name(key, summary.end) for graph in curves if graph.keys[0] in GRAPHS for key, _ in graph.of(graph.keys[0])
+    }
     sentences = [f"Not measured: {names_text(missing)}."] if missing else []
     if found and (nodes := [node for node in summary.end.members if node not in found]):
         sentences.append(f"Nothing was measured on {members_text(nodes)}.")
@@ -253,7 +261,7 @@ def _rules_without_graphs(sessions: Sequence[RecordedPart], measured: Container[
 
 
 def _keys(rule: Rule) -> list[str]:
-    return [one.key if isinstance(one, Graph) else one for one in rule.graphs]
+    return [graph.key if isinstance(graph, Graph) else graph for graph in rule.graphs]
 
 
 def _facts_at_ends(sessions: Sequence[RecordedPart]) -> Iterator[Facts]:

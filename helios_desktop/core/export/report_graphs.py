@@ -100,14 +100,18 @@ def lane(
 ) -> list[Bar]:
     """Return the roles of a node, and the times in which it took no part in the cluster, with their cause."""
     bars: list[Bar] = []
-    own = [one for one in incidents if node in one.incident.nodes and one.is_disturbance]
+    own = [row for row in incidents if node in row.incident.nodes and row.is_disturbance]
     for session in sessions:
         for role in role_intervals(tuple(session.roles.get(node, ())), session.until_ns):
             since_ns, until_ns = max(role.since_ns, session.since_ns), role.until_ns
             kind, name = role.role.value, session.end.role_text(role.role)
             if role.reachability in LOST:
-                causes = (one.incident for one in own if one.incident.since_ns < until_ns and one.end_ns > since_ns)
-                kind, name = "lost", next((one.cause_text for one in causes), role.reachability.value)
+                causes = (
+                    incident.incident
+                    for incident in own
+                    if incident.incident.since_ns < until_ns and incident.end_ns > since_ns
+                )
+                kind, name = "lost", next((incident.cause_text for incident in causes), role.reachability.value)
             elif kind == "leader" and role.term is not None:
                 name = f"leader, term {role.term}"
             if min(until_ns, span[1]) > max(since_ns, span[0]):
@@ -213,8 +217,16 @@ GRAPH_KINDS: Final = {
     "lag": GraphKind("Lag", "", ("lag",), explanation="Committed entries that a member has not applied yet."),
     "term": GraphKind("Term", "", ("term",), is_stepped=True),
 } | {
-    key: GraphKind(one.title, one.unit, ("measured",), one.high, one.is_low_bad, one.explanation, one.is_estimate)
-    for key, one in GRAPHS.items()
+    key: GraphKind(
+        other_graph.title,
+        other_graph.unit,
+        ("measured",),
+        other_graph.high,
+        other_graph.is_low_bad,
+        other_graph.explanation,
+        other_graph.is_estimate,
+    )
+    for key, other_graph in GRAPHS.items()
 }
 
 
@@ -230,7 +242,8 @@ class Curves:
         """Add the samples of these series."""
         for key, series in store.items():
             is_wanted = any(
-                key.kind in GRAPH_KINDS[one].kinds and (key.kind != "measured" or key.name == one) for one in self.keys
+                key.kind in GRAPH_KINDS[graph_key].kinds and (key.kind != "measured" or key.name == graph_key)
+                for graph_key in self.keys
             )
             if not is_wanted or key.rpc or (key.stat not in ("p99", "value") and key.kind != "rpc_range"):
                 continue
@@ -246,7 +259,7 @@ class Curves:
             if kind == "measured":
                 found = [(key, curve) for key, curve in found if key.name == graph_key]
             elif kind != "commit_rate":
-                found = [(key, curve) for key, curve in found if key.observer == min(one.observer for one, _ in found)]
+                found = [(key, curve) for key, curve in found if key.observer == min(key.observer for key, _ in found)]
             if found:
                 return found
         return []
@@ -352,18 +365,18 @@ def graph(
     for series, curve in found:
         name = line_name(series, state)
         y = scale.y(curve.high[curve.columns[-1]])
-        is_named = all(one.name != (name or "cluster") for one in lines)
+        is_named = all(line.name != (name or "cluster") for line in lines)
         path = curve.path(scale.y, is_stepped=shown.is_stepped)
         colour = _BOUND_COLOUR if series.is_bound else colours.get(name)
         lines.append(DrawnLine((name or "cluster") * is_named, path, y, colour))
-    named = sorted((one for one in lines if one.name), key=lambda one: one.y)
-    for line, y in zip(named, spread([one.y for one in named], _NAME_GAP), strict=True):
+    named = sorted((line for line in lines if line.name), key=lambda line: line.y)
+    for line, y in zip(named, spread([line.y for line in named], _NAME_GAP), strict=True):
         line.y = y
     is_high = highs.max() > shown.high > scale.bottom
     word, usual = ("highest", "{} before") if shown.is_stepped else ("peak", "usually {}")
     if is_low and during is not None:
         times_s = np.linspace(span[0] / NS, span[1] / NS, COLUMNS, endpoint=False)
-        has_gap = any(longest_gap_s(times_s[one.columns], during[0] / NS, during[1] / NS) for _, one in found)
+        has_gap = any(longest_gap_s(times_s[curve.columns], during[0] / NS, during[1] / NS) for _, curve in found)
         word = "lowest seen" if has_gap else "lowest"
     ticks = [value for value in scale.ticks if not (shown.is_stepped and value % 1)]
     return ReportGraph(
@@ -392,8 +405,8 @@ def line_name(series: SeriesKey, state: ClusterState) -> str:
 
 def spread(positions: Sequence[float], gap: float) -> list[float]:
     """Return rising positions in percent, moved so that they are `gap` apart and at most 100."""
-    moved = list(accumulate(positions, lambda before, one: max(one, before + gap)))
-    return [round(min(one, 100 - gap * (len(moved) - 1 - number)), 2) for number, one in enumerate(moved)]
+    moved = list(accumulate(positions, lambda before, position: max(position, before + gap)))
+    return [round(min(position, 100 - gap * (len(moved) - 1 - number)), 2) for number, position in enumerate(moved)]
 
 
 # --- Charts -----------------------------------------------------------------------------------------------------------
@@ -442,7 +455,7 @@ def _shades(summary: RangeSummary, span: Range, clock: Clock) -> list[Bar]:
     for gap in summary.missing:
         if gap.since_ns < span[1] and gap.until_ns > span[0]:
             add_bar(bars, "unrecorded", (gap.since_ns, gap.until_ns), span, clock, "not recorded")
-    for outage in (one for session in summary.sessions for one in session.end.outages):
+    for outage in (outage for session in summary.sessions for outage in session.end.outages):
         times = outage.began_ns[0], outage.ended_ns or outage.lasted_ns
         if times[0] < span[1] and times[1] >= span[0]:
             add_bar(bars, "stop", times, span, clock, "outage", length=outage.text)

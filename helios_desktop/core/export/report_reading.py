@@ -91,10 +91,10 @@ def _with_current_events(reader: JournalReader, span: Range, stack: ExitStack, j
     """Return the same recording, or a temporary one with new events if another version has derived them."""
     within = Within(*span)
     slices = time_slices(reader, within)
-    if all(one.run.fold == FOLD_VERSION for one in slices):
+    if all(time_slice.run.fold == FOLD_VERSION for time_slice in slices):
         return reader
     path = Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))) / "report.helios"
-    total, done = sum(one.observations for one in slices), 0
+    total, done = sum(time_slice.observations for time_slice in slices), 0
 
     def step(count: int) -> None:
         nonlocal done
@@ -167,6 +167,6 @@ def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: S
 
 def _add_samples(curves: Sequence[Curves], samples: Sequence[bytes]) -> None:
     with suppress(SamplesError):  # samples of another version; the graph has a gap there
-        store = restore_series(one for one in samples if one)
-        for one in curves:
-            one.add(store)
+        store = restore_series(sample for sample in samples if sample)
+        for graph in curves:
+            graph.add(store)

@@ -82,7 +82,7 @@ class RangeSummary:
     @property
     def outages(self) -> list[Outage]:
         """The outages that the incidents store, the longest first."""
-        found = dict.fromkeys(one.incident.outage for one in self.incidents if one.incident.outage is not None)
+        found = dict.fromkeys(row.incident.outage for row in self.incidents if row.incident.outage is not None)
         return sorted(found, key=lambda outage: (outage.shortest_ns, outage.longest_ns or 0), reverse=True)
 
     @property
@@ -93,7 +93,7 @@ class RangeSummary:
     @property
     def is_open(self) -> bool:
         """Whether an incident lasts at the end of the range."""
-        return any(one.incident.until_ns is None and one.session is self.sessions[-1] for one in self.incidents)
+        return any(row.incident.until_ns is None and row.session is self.sessions[-1] for row in self.incidents)
 
     @property
     def end(self) -> ClusterState:
@@ -108,12 +108,12 @@ def read_summary(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan
         events = (event.body for event in session.events if isinstance(event.body, Incident))
         for incident in (*session.begin.open_incidents, *events, *session.end.open_incidents):
             found[incident.key] = ReportedIncident(incident, session)
-    return RangeSummary(sessions, missing, sorted(found.values(), key=lambda one: one.incident.since_ns))
+    return RangeSummary(sessions, missing, sorted(found.values(), key=lambda row: row.incident.since_ns))
 
 
-def importance(one: ReportedIncident) -> tuple[int, int, int, Severity]:
+def importance(reported_incident: ReportedIncident) -> tuple[int, int, int, Severity]:
     """Sort key: danger to the data, then the length of the outage, then the severity."""
-    incident, outage = one.incident, one.incident.outage
+    incident, outage = reported_incident.incident, reported_incident.incident.outage
     is_about_data = incident.cause in _DATA_TITLES and (incident.cause != "data_lost" or not incident.nodes)
     danger = len(_DATA_TITLES) - list(_DATA_TITLES).index(incident.cause) if is_about_data else 0
     lengths_ns = (-1, -1) if outage is None else (outage.shortest_ns, outage.longest_ns or 0)
@@ -139,13 +139,13 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
         title = "Data may have been lost" if incident.is_probable else _DATA_TITLES[incident.cause]
     elif incident.outage is not None:
         title = _capitalised(incident.outage.phrase) + incident.outage.among(len(summary.outages))
-    elif any(one.incident.slow_s > _BRIEF_S for one in summary.incidents):
+    elif any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
         title = "Writes were slow"
-    elif all(one.incident.wrote and one.incident.is_begin_seen for one in summary.incidents):
+    elif all(row.incident.wrote and row.incident.is_begin_seen for row in summary.incidents):
         title = "Writes continued"
     else:
         title = "No outage was seen"
-    if not summary.outages and (idle := sum(not one.incident.wrote for one in summary.incidents)):
+    if not summary.outages and (idle := sum(not row.incident.wrote for row in summary.incidents)):
         during = f"{idle} of the incidents" if more else "it"
         reason.append(f"No write was seen during {during}, so it is unknown whether writes worked.")
     return title, " ".join([*reason, _resolution(summary)]).rstrip()
@@ -158,9 +158,9 @@ def _resolution(summary: RangeSummary) -> str:
         return f"At the end of this report, {'it' if is_one else 'at least one'} was not resolved."
     if summary.is_open:
         return f"At the end of this report, {'it' if is_one else 'all'} seemed to be over."
-    if any(one.incident.until_ns is None for one in summary.incidents):
+    if any(row.incident.until_ns is None for row in summary.incidents):
         return f"The end of {'it' if is_one else 'at least one'} was not recorded."
-    if any(one.incident.ending is Ending.EXPIRED for one in summary.incidents):
+    if any(row.incident.ending is Ending.EXPIRED for row in summary.incidents):
         return ""
     return "It is resolved." if is_one else "All are resolved."
 
@@ -182,7 +182,7 @@ def _leader_text(health: ClusterHealth) -> str:
 
 def lines(summary: RangeSummary, without: Incident | None = None) -> list[Line]:
     """Return the lines of the incidents, of changes of the members, and of missing data, oldest first."""
-    found = [_incident_line(one.incident) for one in summary.incidents if one.incident is not without]
+    found = [_incident_line(row.incident) for row in summary.incidents if row.incident is not without]
     for session in summary.sessions:
         changes = (event for event in session.events if event.type == "peer_change")
         found += (Line(event.at_ns, "back", as_sentence(event_summary(event), event.node)) for event in changes)

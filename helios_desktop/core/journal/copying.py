@@ -76,7 +76,7 @@ def time_slices(reader: JournalReader, within: Within) -> list[TimeSlice]:
     if runs:
         ends.append((runs[-1], LAST))
     found = (_run_slice(reader, run, end, within) for run, end in ends)
-    return [one for one in found if one is not None]
+    return [time_slice for time_slice in found if time_slice is not None]
 
 
 def _run_slice(reader: JournalReader, run: RunRow, end: int, within: Within) -> TimeSlice | None:
@@ -229,7 +229,7 @@ def insert_part(
         _copy_rows(reader, connection, part, run, lambda _count: None)
         # A gateway behind another one can have gaps that it will still fill.
         gaps = gaps_within(reader, Within(start_ns, until_ns))
-        copy_gaps(connection, [one for one in gaps if one.reason != NOT_FETCHED])
+        copy_gaps(connection, [gap for gap in gaps if gap.reason != NOT_FETCHED])
     return True
 
 
@@ -245,8 +245,8 @@ def _copy_rows(
         _copy_chunk(reader, connection, part, chunk)
         step(chunk.last_seq - chunk.first_seq + 1)
     events = reader.notable_events("id >= ? AND id < ?", time_slice.first_event, time_slice.end_event)
-    moved = (replace(one, id=one.id + part.event_shift, seq=one.seq + part.seq_shift) for one in events)
-    while rows := [astuple(one) for one in islice(moved, _EVENTS_PER_STEP)]:
+    moved = (replace(event, id=event.id + part.event_shift, seq=event.seq + part.seq_shift) for event in events)
+    while rows := [astuple(event) for event in islice(moved, _EVENTS_PER_STEP)]:
         insert_events(connection, rows)
         step(0)
     _copy_checkpoints(reader, connection, part, run)

@@ -182,7 +182,7 @@ class JournalReader:
 
     def rows(self, numbers: Iterable[int]) -> dict[int, JournalRow]:
         """Return the rows of these events by number. Deleted ones are missing."""
-        return {stored.id: stored.row() for stored in sorted(self._find_events(numbers), key=lambda one: one.id)}
+        return {stored.id: stored.row() for stored in sorted(self._find_events(numbers), key=lambda event: event.id)}
 
     def event(self, number: int) -> Event | None:
         """Return a whole event, None if it was deleted, or is in a format of a later version."""

@@ -246,7 +246,10 @@ def _read_spans(connection: sqlite3.Connection, segments: Sequence[Segment]) -> 
         corrections[run] = later_ns
         # A run without a change of the clock is the first of its process. The process before had its own clock.
         later_ns = later_ns + change_ns if change_ns else 0
-    spans = [Span(one.begin_ns, last_received_ns(connection, one), corrections.get(one.run, 0)) for one in segments]
+    spans = [
+        Span(segment.begin_ns, last_received_ns(connection, segment), corrections.get(segment.run, 0))
+        for segment in segments
+    ]
     after_seq, begin_ns, *_rest = _boundaries(connection.execute(_BOUNDARIES).fetchone()[0])[-1]
     last = connection.execute(
         "SELECT last_ns FROM chunk WHERE first_seq > ? ORDER BY first_seq DESC LIMIT 1", (after_seq,)

@@ -197,12 +197,12 @@ class Writer:
         rows: list[EventRow] = []
         completed: list[tuple[int, int | None, Event]] = []
         chunks: list[ChunkBuilder] = []
-        for one in recorded:
+        for observation in recorded:
             seq = self._last_seq = self._last_seq + 1
             numbers: list[int] = []
             periodic = None
-            for number, event in zip(one.numbers, one.events, strict=True):
-                is_own = event.observation is one.observation
+            for number, event in zip(observation.numbers, observation.events, strict=True):
+                is_own = event.observation is observation.observation
                 if number <= self._last_event:
                     completed.append((number, seq if is_own else None, event))
                     continue
@@ -213,11 +213,11 @@ class Writer:
                 numbers.append(number)
                 self._last_event = number
             chunk = self._chunk_for(seq, numbers[0] if numbers else self._last_event + 1)
-            chunk.add(line_of(one.observation, len(numbers), periodic))
+            chunk.add(line_of(observation.observation, len(numbers), periodic))
             if chunk not in chunks[-1:]:
                 chunks.append(chunk)
             if seq == self._run_first_seq:
-                self._write_clock_change(one.observation)
+                self._write_clock_change(observation.observation)
         for chunk in chunks:
             self._connection.execute(PUT_CHUNK, chunk.row())
         insert_events(self._connection, rows)

@@ -105,11 +105,13 @@ class WriteQueue:
 
     def put(self, recorded: Sequence[RecordedObservation]) -> None:
         """Add observations, as many as fit."""
-        size = sum([len(one.observation.text) + ITEM_BYTES * (1 + len(one.events)) for one in recorded])
+        size = sum(
+            [len(observation.observation.text) + ITEM_BYTES * (1 + len(observation.events)) for observation in recorded]
+        )
         if self._put_bytes - self._written_bytes + size > self._max_bytes:
             if len(recorded) > 1:
-                for one in recorded:
-                    self.put((one,))
+                for observation in recorded:
+                    self.put((observation,))
             else:
                 self._drop(recorded[0].observation)
             return

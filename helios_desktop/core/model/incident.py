@@ -238,7 +238,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def has_failed_writes(self) -> bool:
         """Whether writes were seen to fail while they were slow."""
-        return any(one.kind == FAILED_CLUE for one in self.clues)
+        return any(clue.kind == FAILED_CLUE for clue in self.clues)
 
     @property
     def writes_text(self) -> str:

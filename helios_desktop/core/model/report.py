@@ -69,7 +69,9 @@ def safe_name(name: str) -> str:
     """
     if len(name) <= MAX_TEXT and name.isprintable():
         return name
-    return "".join(one if one.isprintable() else ascii(one)[1:-1] for one in name[:MAX_TEXT])[:MAX_TEXT]
+    return "".join(character if character.isprintable() else ascii(character)[1:-1] for character in name[:MAX_TEXT])[
+        :MAX_TEXT
+    ]
 
 
 class Sourced(Struct, Generic[T], frozen=True, gc=False):
@@ -453,7 +455,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     def last_report(self) -> Observation | None:
         """The last observation that reported a status, a role, or that the member is stopped."""
         found = [known.observation for known in (self.status, self.role) if known is not None]
-        return self.stopped or max(found, key=lambda one: one.received_ns, default=None)
+        return self.stopped or max(found, key=lambda observation: observation.received_ns, default=None)
 
     @property
     def reported_ns(self) -> int:
@@ -483,12 +485,12 @@ def with_measurement(report: MemberReport, measurement: Measurement, observation
     trend, at_ns = report.trend, measurement.at_ns
     if not trend or at_ns - trend[-1].at_ns >= _FINE_TREND_PERIOD_NS:
         kept: list[Usage] = []
-        for one in trend:
-            is_fine = at_ns - one.at_ns <= _FINE_TREND_NS
-            if at_ns - one.at_ns <= _TREND_NS and (
-                is_fine or not kept or one.at_ns - kept[-1].at_ns >= _TREND_PERIOD_NS
+        for usage in trend:
+            is_fine = at_ns - usage.at_ns <= _FINE_TREND_NS
+            if at_ns - usage.at_ns <= _TREND_NS and (
+                is_fine or not kept or usage.at_ns - kept[-1].at_ns >= _TREND_PERIOD_NS
             ):
-                kept.append(one)
+                kept.append(usage)
         revision = None if report.status is None else report.status.value.revision
         trend = (*kept, Usage(revision, *(getattr(measurement, name) for name in Usage.__struct_fields__[1:])))
     measurements = (*report.measurements[1 - KEPT_MEASUREMENTS :], measurement)

@@ -69,12 +69,12 @@ class ClusterCheck:
         """The first failed step of each server that cannot be watched. Those that are only down come last."""
         working = self.working
         first = {
-            address: next((one for one in results if one.outcome is Outcome.FAILED), None)
+            address: next((result for result in results if result.outcome is Outcome.FAILED), None)
             for address, results in self.results.items()
             if address not in working
         }
         found = [(address, result) for address, result in first.items() if result is not None]
-        return dict(sorted(found, key=lambda one: (one[1].cause not in REFUSED_LOGINS, _is_down(one[1]))))
+        return dict(sorted(found, key=lambda item: (item[1].cause not in REFUSED_LOGINS, _is_down(item[1]))))
 
     @property
     def is_ready(self) -> bool:
@@ -103,10 +103,10 @@ class ClusterCheck:
                 if not is_proven:
                     await has_tried.wait()
                     results = self.results[address]
-                    if any(one.cause in REFUSED_LOGINS for one in self.failures.values()):
+                    if any(result.cause in REFUSED_LOGINS for result in self.failures.values()):
                         break
                     is_proven = any(
-                        one.step in _PASSWORD_STEPS and one.outcome is not Outcome.FAILED for one in results
+                        result.step in _PASSWORD_STEPS and result.outcome is not Outcome.FAILED for result in results
                     )
         if self.is_ready:
             await self._watch_members()
@@ -138,15 +138,18 @@ def responding_members(state: ClusterState) -> dict[str, str]:
     """Return the version of each member that has sent a status itself; "" if it names none."""
     reports = (observer.report for observer in state.observers.values())
     return {
-        one.node: one.status.value.version
-        for one in reports
-        if one.status is not None and one.stopped is None and one.node is not None and one.node in state.members
+        report.node: report.status.value.version
+        for report in reports
+        if report.status is not None
+        and report.stopped is None
+        and report.node is not None
+        and report.node in state.members
     }
 
 
 def _is_complete(state: ClusterState) -> bool:
     """Return whether the health is known, and each member has responded or is known to be lost."""
-    lost = {one.id for one in state.health.members.values() if one.is_lost}
+    lost = {member.id for member in state.health.members.values() if member.is_lost}
     return state.health.level is not Health.UNKNOWN and state.members.keys() <= lost | responding_members(state).keys()
 
 

@@ -126,9 +126,11 @@ class FirstConnection:
             failure = _combined(failures, state.server)
             if failure.is_outage:
                 # The log of a member is read a little later. What it proves is news; another error is not.
-                reasons = {one.text for observer in state.observers.values() for one in observer.report.conditions}
+                reasons = {
+                    condition.text for observer in state.observers.values() for condition in observer.report.conditions
+                }
                 if self.outage is None or any(
-                    one in failure.sentence and one not in self.outage.sentence for one in reasons
+                    reason in failure.sentence and reason not in self.outage.sentence for reason in reasons
                 ):
                     self.outage = failure
             else:
@@ -140,7 +142,7 @@ class FirstConnection:
         return _combined(errors, self._state.server) if errors else _no_connection()
 
     def _check_gateway(self, observer: ObserverState) -> None:
-        name, proved = observer.name, " ".join(one.text for one in observer.report.conditions)
+        name, proved = observer.name, " ".join(condition.text for condition in observer.report.conditions)
         if observer.phase in _FAILED_PHASES:
             explanation = failure_message(observer)
             kind, sentence = failure_kind(observer.cause), str(explanation)

@@ -233,13 +233,13 @@ class Fleet:
             listener()
 
 
-def is_same_cluster(one: ClusterConfig, other: ClusterConfig) -> bool:
+def is_same_cluster(config: ClusterConfig, other: ClusterConfig) -> bool:
     """Return whether both are the same saved cluster, or have the same gateways if at most one of them is saved."""
-    if one.saved_id and other.saved_id:
-        return one.saved_id == other.saved_id
-    return set(one.addresses) == set(other.addresses)
+    if config.saved_id and other.saved_id:
+        return config.saved_id == other.saved_id
+    return set(config.addresses) == set(other.addresses)
 
 
-def _has_same_settings(one: ClusterConfig, other: ClusterConfig) -> bool:
+def _has_same_settings(config: ClusterConfig, other: ClusterConfig) -> bool:
     # The login path may have been learnt since.
-    return replace(one, login_path="") == replace(other, login_path="")
+    return replace(config, login_path="") == replace(other, login_path="")

@@ -62,8 +62,8 @@ class KnownMembers:
     def _model_for(self, name: str) -> Address:
         """Return an address with the scheme and the user that the member with this name was reached with."""
         addresses = self._config.addresses
-        same_server = (one for one in addresses if name.startswith(f"{one.host_and_port}/"))
-        model = next(chain(same_server, (one for one in addresses if not one.is_ssh), addresses))
+        same_server = (address for address in addresses if name.startswith(f"{address.host_and_port}/"))
+        model = next(chain(same_server, (address for address in addresses if not address.is_ssh), addresses))
         # A member that is reached at a socket can list others with a host and a port.
         if model.is_socket and model.host.startswith(_SOCKET_STARTS) and not name.startswith(_SOCKET_STARTS):
             return replace(model, is_socket=False)

@@ -320,7 +320,11 @@ class MemberSessions:
         if any(observation.kind is Kind.TICK for observation in observations):
             known.update(self._owner.state)
         observers = (self._owner.state.observers.get(address.name) for address in self._owner.config.addresses)
-        if self._may_recall and self._group is not None and all(one is not None and one.is_down for one in observers):
+        if (
+            self._may_recall
+            and self._group is not None
+            and all(observer is not None and observer.is_down for observer in observers)
+        ):
             self._may_recall = False
             for address, identity in known.addresses().items():
                 if address.name not in self.by_name:

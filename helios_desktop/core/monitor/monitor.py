@@ -379,7 +379,7 @@ class Monitor:
             for event in recorded.events:
                 if event.type == "node_reachable":
                     self._sessions.reconnect_to(event.node)
-        if self.config.keeps_recent_only and any(one.kind is Kind.TICK for one in observations):
+        if self.config.keeps_recent_only and any(observation.kind is Kind.TICK for observation in observations):
             self._drop_old_samples()
         if nodes is not projection.state.nodes:
             self._sessions.follow_members()

@@ -76,7 +76,7 @@ def save(
         if not slices:
             raise NothingRecordedError(_empty(source, has_bounds=since_ns is not None or until_ns is not None))
         work = Progress(_size(slices), progress, is_cancelled)
-        parts = [copy_part_of(reader, one, work.advance) for one in slices]
+        parts = [copy_part_of(reader, time_slice, work.advance) for time_slice in slices]
         new = stack.enter_context(new_recording(target))
         _copy(new, reader, parts, work)
         _copy_gaps_and_notes(new, reader, parts, within)
@@ -98,13 +98,13 @@ def concatenate(
     """
     with ExitStack() as stack:
         readers = [stack.enter_context(_reading(source, target)) for source in sources]
-        slices = [(reader, one) for reader in readers for one in all_slices(reader)]
+        slices = [(reader, time_slice) for reader in readers for time_slice in all_slices(reader)]
         if not slices:
             raise NothingRecordedError("Nothing to save: the fetched parts have no data.")
         # If the clock was set, only the recorder's own numbers have the order.
-        was_clock_set = any(one.run.clock_change_ns is not None for _reader, one in slices)
+        was_clock_set = any(time_slice.run.clock_change_ns is not None for _reader, time_slice in slices)
         slices.sort(key=lambda found: found[1].first_seq if was_clock_set else found[1].first_ns)
-        work = Progress(_size([one for _reader, one in slices]), progress, is_cancelled)
+        work = Progress(_size([time_slice for _reader, time_slice in slices]), progress, is_cancelled)
         new = stack.enter_context(new_recording(target))
         copied: list[tuple[JournalReader, CopyPart]] = []
         for reader, time_slice in slices:
@@ -170,7 +170,7 @@ def _finished(new: NewFile, creator: Creator, work: Progress) -> Manifest:
 
 def _size(slices: Sequence[TimeSlice]) -> int:
     """Return the approximate number of steps."""
-    return sum(one.observations for one in slices)
+    return sum(time_slice.observations for time_slice in slices)
 
 
 def _empty(source: Path, *, has_bounds: bool) -> str:

@@ -107,18 +107,20 @@ DISTRIBUTIONS: Final = (
 )
 """A machine with none of these files, such as one with Debian's package, has `DEFAULT_PORT` without TLS."""
 
-METRICS_PORTS: Final = tuple(dict.fromkeys(port for one in DISTRIBUTIONS for port in one.metrics))
+METRICS_PORTS: Final = tuple(dict.fromkeys(port for distribution in DISTRIBUTIONS for port in distribution.metrics))
 """To try if the distribution is unknown."""
 
-LOG_UNITS: Final = tuple(one.unit for one in DISTRIBUTIONS if one.unit)
-LOG_FILES: Final = tuple(dict.fromkeys(one.log_files for one in DISTRIBUTIONS if one.log_files))
+LOG_UNITS: Final = tuple(distribution.unit for distribution in DISTRIBUTIONS if distribution.unit)
+LOG_FILES: Final = tuple(
+    dict.fromkeys(distribution.log_files for distribution in DISTRIBUTIONS if distribution.log_files)
+)
 """The units in the journal and the files that have the log of a member on one of `CLIENT_PORTS`."""
-CLIENT_PORTS: Final = frozenset(one.port for one in DISTRIBUTIONS)
+CLIENT_PORTS: Final = frozenset(distribution.port for distribution in DISTRIBUTIONS)
 _PACKAGE: Final = Distribution("", "", "", "", unit="etcd")
 _LAST_LINES: Final = 500
 POD: Final = "pod"
 _LAYOUTS: Final = {
-    **{one.unit: one for one in DISTRIBUTIONS if one.unit},
+    **{distribution.unit: distribution for distribution in DISTRIBUTIONS if distribution.unit},
     POD: Distribution("", "", "", "", log_files="/var/log/pods/*/etcd/*.log*"),
 }
 _UNITS: Final = {"k3s-server": "k3s", "k0s": "k0scontroller", "microk8s.daemon-etcd": "snap.microk8s.daemon-etcd"}
@@ -150,5 +152,5 @@ def _programs(found: Distribution, period: str, *, needs_sudo: bool) -> dict[str
     elif files := found.log_files.removesuffix("*"):
         # Only root can list these folders, so its shell has to expand the pattern.
         readers = {"log": f"tail -n {_LAST_LINES}", "whole_log": "cat"}
-        programs |= {name: shlex.join(["sudo", "sh", "-c", f"{one} {files}"]) for name, one in readers.items()}
+        programs |= {name: shlex.join(["sudo", "sh", "-c", f"{reader} {files}"]) for name, reader in readers.items()}
     return programs

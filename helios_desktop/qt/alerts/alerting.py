@@ -100,15 +100,15 @@ class Alerting(QObject):
 
     def _on_fleet_changed(self) -> None:
         opened = self._fleet.opened
-        for closed in [one for one in self._clusters if one not in opened]:
+        for closed in [cluster for cluster in self._clusters if cluster not in opened]:
             self._clusters.pop(closed).stop()
             self.closed.emit(closed)
             self.changed.emit()
-        for one in opened:
-            if one not in self._clusters:
-                self._clusters[one] = self._new_cluster(one)
-            cluster = self._clusters[one]
-            cluster.alerting.follow(one.monitor)
+        for open_cluster in opened:
+            if open_cluster not in self._clusters:
+                self._clusters[open_cluster] = self._new_cluster(open_cluster)
+            cluster = self._clusters[open_cluster]
+            cluster.alerting.follow(open_cluster.monitor)
             if self._tasks is not None and cluster.delivery is None:
                 cluster.delivery = self._tasks.start(cluster.alerting.notifier.run(), "notifier")
 

@@ -122,7 +122,9 @@ class ClusterMenu:
                 # The saved clusters, which are its only submenu, are listed above as well.
                 rest = menu.addMenu(submenu.title())
                 rest.setToolTipsVisible(True)
-                rest.addActions([one for one in submenu.actions() if one not in listed and one.menu() is None])
+                rest.addActions(
+                    [action for action in submenu.actions() if action not in listed and action.menu() is None]
+                )
             else:
                 menu.addAction(other)
         return menu

@@ -88,7 +88,9 @@ def read_history(journal: Path) -> ClusterHistory | None:
                 return None
             state = state_at(reader, runs[-1], last)
             # Use the time of the last report: after the connections were closed, the health is unknown.
-            seen_ns = max((one.report.reported_ns for one in state.observers.values()), default=0) or state.now_ns
+            seen_ns = (
+                max((observer.report.reported_ns for observer in state.observers.values()), default=0) or state.now_ns
+            )
             health = assess(state_at(reader, runs[-1], reader.seq_at(seen_ns)), seen_ns)
             return ClusterHistory(
                 health.level, health.headline, seen_ns, runs[-1].started_ns, span[0], size_of(journal)
@@ -108,8 +110,8 @@ def recent_recordings(settings: QSettings) -> tuple[RecentRecording, ...]:
 
 def add_recording(settings: QSettings, path: Path, used_ns: int) -> None:
     """Remember that a recording was opened or saved."""
-    others = [one for one in recent_recordings(settings) if one.path != path]
-    kept = [(str(path), used_ns), *((str(one.path), one.used_ns) for one in others)][:_MAX_RECENT]
+    others = [recording for recording in recent_recordings(settings) if recording.path != path]
+    kept = [(str(path), used_ns), *((str(recording.path), recording.used_ns) for recording in others)][:_MAX_RECENT]
     settings.setValue(_RECENT, msgspec.json.encode(kept).decode())
 
 

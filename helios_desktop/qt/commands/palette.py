@@ -56,7 +56,9 @@ class PaletteModel(QAbstractListModel):
     def show(self, entries: Sequence[PaletteEntry], recent: Sequence[str]) -> None:
         """Replace the entries. `recent` has the ids of the recently used ones, latest first."""
         self._entries = entries
-        self._titles = Titles([(one.title, f"{one.group} {one.label} {one.detail} {one.synonyms}") for one in entries])
+        self._titles = Titles(
+            [(entry.title, f"{entry.group} {entry.label} {entry.detail} {entry.synonyms}") for entry in entries]
+        )
         ages = {name: age for age, name in enumerate(recent)}
         self._recent: Mapping[int, int] = {
             place: ages[entry.id] for place, entry in enumerate(entries) if entry.id in ages
@@ -89,8 +91,8 @@ class PaletteModel(QAbstractListModel):
 
     def entry(self, row: int) -> PaletteEntry | None:
         """The entry of a row; None for the name of a group, and if there is no such row."""
-        one = self._rows[row] if 0 <= row < len(self._rows) else ""
-        return one if isinstance(one, PaletteEntry) else None
+        content = self._rows[row] if 0 <= row < len(self._rows) else ""
+        return content if isinstance(content, PaletteEntry) else None
 
     def letters(self, row: int) -> frozenset[int]:
         """The positions of the letters in its title that were typed."""

@@ -185,14 +185,20 @@ def cluster_entries(
 ) -> Iterator[PaletteEntry]:
     """Yield an entry per open cluster, which shows it, and per saved cluster, which connects to it."""
     ids = set()
-    for one in opened:
-        config = one.config
+    for cluster in opened:
+        config = cluster.config
         ids.add(config.saved_id)
         name = f"cluster.open.{config.saved_id or config.name}"
-        run = partial(show, one)
-        detail = "this window" if one is shown else ""
+        run = partial(show, cluster)
+        detail = "this window" if cluster is shown else ""
         yield PaletteEntry(
-            name, one.shown_config.name, "Clusters", run, detail, symbol="dot", label=one.shown_config.environment
+            name,
+            cluster.shown_config.name,
+            "Clusters",
+            run,
+            detail,
+            symbol="dot",
+            label=cluster.shown_config.environment,
         )
     for saved_cluster in saved_clusters:
         if saved_cluster.id not in ids:
@@ -211,7 +217,7 @@ def incident_entries(
     incidents: Iterable[Incident], show: Callable[[Incident], None], shorten: Callable[[str], str], style: TimeStyle
 ) -> Iterator[PaletteEntry]:
     """Yield an entry for each of the latest incidents, newest first."""
-    for incident in sorted(incidents, key=lambda one: -one.since_ns)[:_MAX_INCIDENTS]:
+    for incident in sorted(incidents, key=lambda incident: -incident.since_ns)[:_MAX_INCIDENTS]:
         yield PaletteEntry(
             f"incident.{incident.subject}.{incident.since_ns}",
             # In the past tense, because its end may be missing from the recording. The panel says whether it lasts.

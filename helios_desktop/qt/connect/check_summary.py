@@ -121,7 +121,10 @@ def details_text(check: ClusterCheck) -> str:
     lines = []
     for address, results in check.results.items():
         lines.append(address.name)
-        lines += (f"  {step_name(one.step)}: {one.outcome}. {one.text} {one.advice}".rstrip() for one in results)
+        lines += (
+            f"  {step_name(result.step)}: {result.outcome}. {result.text} {result.advice}".rstrip()
+            for result in results
+        )
     return "\n".join(lines)
 
 
@@ -131,7 +134,9 @@ def _step_rows(check: ClusterCheck) -> tuple[SummaryRow, ...]:
     for step in dict.fromkeys(
         step for address in sorted(check.results, key=_plain_last) for step in check_plan(address)
     ):
-        found = {address: one for address, results in check.results.items() for one in results if one.step is step}
+        found = {
+            address: result for address, results in check.results.items() for result in results if result.step is step
+        }
         if found and (row := _step_row(check, step, found)).name:
             rows.append(row)
     return tuple(rows)
@@ -146,7 +151,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckRe
     ports = {address.port for address in found}
     port = "The port" if len(ports) > 1 else f"Port {min(ports)}" if min(ports) else "The socket"
     passed, failed = (phrase.format(port=port) for phrase in _PHRASES.get(step, ("", step_name(step))))
-    failures = {address: one for address, one in found.items() if one.outcome is Outcome.FAILED}
+    failures = {address: result for address, result in found.items() if result.outcome is Outcome.FAILED}
     good, total = len(found) - len(failures), len(check.results)
     count = f"{good} of {total} hosts" if total > 1 else ""
     if failures:
@@ -158,16 +163,16 @@ def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckRe
             return SummaryRow(Outcome.NOTE, passed or step_name(step), count, note=note)
         return SummaryRow(Outcome.NOTE if is_tolerated else Outcome.FAILED, failed, note=note)
     # The note of a status is about the cluster's health, which the verdict has.
-    notes = [one for one in found.items() if one[1].outcome is Outcome.NOTE and step is not CheckStep.MEMBER_STATUS]
+    notes = [item for item in found.items() if item[1].outcome is Outcome.NOTE and step is not CheckStep.MEMBER_STATUS]
     if notes:
         return SummaryRow(Outcome.NOTE, step_name(step), note=_note(*notes[0], 1 if len(notes) == total else total))
     if step is CheckStep.CLIENT_CERTIFICATE and not check.config.tls.cert_file:
         passed = "No client certificate is needed"
-    brief = min(one.brief for one in found.values())
+    brief = min(result.brief for result in found.values())
     if count and (good < total or step in {CheckStep.ADDRESS, CheckStep.SSH_LOGIN}):
         brief = count
     return SummaryRow(
-        Outcome.OK, passed, brief or latency_text(round(1000 * max(one.took_s for one in found.values())))
+        Outcome.OK, passed, brief or latency_text(round(1000 * max(result.took_s for result in found.values())))
     )
 
 
@@ -198,11 +203,11 @@ def _ready(check: ClusterCheck) -> CheckSummary:
 
 def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
     versions = responding_members(state)
-    for one in sorted(state.health.members.values(), key=lambda one: (one.role is not Role.LEADER, one.id)):
-        version = versions.get(one.id, "")
-        mark = Outcome.FAILED if one.is_lost else one.role
-        text = one.label or (one.reachability if one.is_lost else one.role).capitalize()
-        yield SummaryRow(mark, one.id, f"etcd {version}" if version and state.server == "member" else version, text)
+    for member in sorted(state.health.members.values(), key=lambda member: (member.role is not Role.LEADER, member.id)):
+        version = versions.get(member.id, "")
+        mark = Outcome.FAILED if member.is_lost else member.role
+        text = member.label or (member.reachability if member.is_lost else member.role).capitalize()
+        yield SummaryRow(mark, member.id, f"etcd {version}" if version and state.server == "member" else version, text)
 
 
 def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
@@ -213,10 +218,12 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     rest = rest.removeprefix(f"{address.host_and_port}: ")
     is_prose = rest.partition(" ")[0].isalpha()  # otherwise it may begin with the name of a host or user
     detail = as_sentence(rest, "" if is_prose else rest) if rest else ""
-    same = [other.name for other, one in check.failures.items() if one.cause is failure.cause]
+    same = [other.name for other, result in check.failures.items() if result.cause is failure.cause]
     if len(same) < len(check.results) and failure.cause is not Cause.BAD_CREDENTIALS:
         detail = f"At {members_text(same)}. {detail}".rstrip()
-    is_at_jump_host = any(re.search(rf"host(name)? {re.escape(one.host)}[: ]", rest) for one in config.jump_hosts)
+    is_at_jump_host = any(
+        re.search(rf"host(name)? {re.escape(address.host)}[: ]", rest) for address in config.jump_hosts
+    )
     field = "jump_host" if is_at_jump_host else _field_of(failure, address)
     title = "Jump host does not respond" if is_at_jump_host else _TITLES.get(failure.cause, title)
     summary = CheckSummary(title, detail, Outcome.FAILED, advice=failure.advice, field=field)

@@ -249,7 +249,11 @@ class ConnectController:
             chosen = dialog.logs.paths if await show_dialog(dialog) and dialog.has_logs else None
         finally:
             dialog.deleteLater()
-            if dialog.answer is None or only_saves or not any(one.is_ssh for one in dialog.answer.config.addresses):
+            if (
+                dialog.answer is None
+                or only_saves
+                or not any(address.is_ssh for address in dialog.answer.config.addresses)
+            ):
                 await logins.aclose()
             else:
                 self._tasks.start(hand_over(logins))

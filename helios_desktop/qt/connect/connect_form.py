@@ -115,7 +115,8 @@ class ConnectForm(QWidget):
         if name == "files":
             notes = self._describe_files()
             name = next(
-                (one for one in FILES if notes[one].is_problem), "key_file" if self._text("cert_file") else FILES[0]
+                (file_field for file_field in FILES if notes[file_field].is_problem),
+                "key_file" if self._text("cert_file") else FILES[0],
             )
             sentence = notes[name].text if notes[name].is_problem else sentence
         self.focus_row(name)
@@ -165,7 +166,7 @@ class ConnectForm(QWidget):
             return ()
 
     def _plain_hosts(self) -> list[str]:
-        return [one.host for one in self._addresses() if not (one.is_encrypted or one.is_loopback)]
+        return [address.host for address in self._addresses() if not (address.is_encrypted or address.is_loopback)]
 
     def _on_address_change(self) -> None:
         # Only a change of the guess counts, so that the user can overrule it and go on typing.

@@ -133,7 +133,7 @@ class FormRow(QWidget):
     ) -> None:
         super().__init__()
         self.field = field
-        self.controls = [one for one in (field, beside, below) if one is not None]
+        self.controls = [widget for widget in (field, beside, below) if widget is not None]
         self.label, self.note = make_label(text, kind="dim"), make_note(kind="faint")
         self.hint = hint
         self.label.setBuddy(field)

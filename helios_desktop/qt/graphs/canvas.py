@@ -147,7 +147,7 @@ class GraphCanvas(QWidget):
     def toggle(self, key: str) -> None:
         """Add a graph below the others, or remove it. The last one stays."""
         shown = self.shown_keys
-        keys = [one for one in shown if one != key] if key in shown else [*shown, key]
+        keys = [shown_key for shown_key in shown if shown_key != key] if key in shown else [*shown, key]
         if keys and self.view.has_graphs:
             self.show_graphs(keys)
 
@@ -369,7 +369,7 @@ class GraphCanvas(QWidget):
             markers = [Marker(at_ns, view.theme.mark) for at_ns in visible]
         states = (view.state, *(period.state for period in periods))
         colours = member_colours(name for state in states for name in state.role_spans)
-        outages = [band for one in periods for band in outage_bands(one.state, one.since_ns, one.until_ns)]
+        outages = [band for period in periods for band in outage_bands(period.state, period.since_ns, period.until_ns)]
         return Look(
             view.theme, self._measures._replace(names=self._names_px), view.times, view.names, colours, outages, markers
         )

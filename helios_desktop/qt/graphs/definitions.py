@@ -86,7 +86,7 @@ SHARES: Final = Quantity("%", share_text, share_text)
 _SIZES: Final = [
     Quantity(unit, partial(bytes_text, unit=unit), partial(bytes_text, unit=unit)) for unit in ("B", "B/s")
 ]
-_BY_UNIT: Final = {one.unit: one for one in (LATENCIES, RATES, COUNTS, SHARES, *_SIZES)}
+_BY_UNIT: Final = {quantity.unit: quantity for quantity in (LATENCIES, RATES, COUNTS, SHARES, *_SIZES)}
 
 
 @dataclass(frozen=True)

@@ -154,19 +154,19 @@ class GraphRow:
     @property
     def is_off(self) -> bool:
         """Whether its topic is turned off at the end of the time range."""
-        return any(one.since_ns / NS <= self.data.end_s <= (one.until_ns or math.inf) / NS for one in self.off)
+        return any(gap.since_ns / NS <= self.data.end_s <= (gap.until_ns or math.inf) / NS for gap in self.off)
 
     def read(self, pointed_ns: int | None) -> None:
         """Read the values at this time, or else the latest or the extreme ones."""
         if pointed_ns is None:
-            self.current = {one.line.name: one.last[1] for one in self.lines if not one.has_ended}
+            self.current = {line.line.name: line.last[1] for line in self.lines if not line.has_ended}
             self.reading = self._extreme() or self._latest()
             return
         at_s, valid_s = min(pointed_ns, self.data.now_ns) / NS, self.definition.valid_s
         reach_s = POINTER_REACH_S if valid_s == FRESH_S or math.isinf(valid_s) else valid_s / 2
-        found = ((one.line.name, value_at(one.samples, at_s, reach_s)) for one in self.lines)
+        found = ((line.line.name, value_at(line.samples, at_s, reach_s)) for line in self.lines)
         self.current = {name: sample[1] for name, sample in found if sample is not None}
-        if any(one.since_ns <= pointed_ns < (one.until_ns or math.inf) for one in self.off):
+        if any(gap.since_ns <= pointed_ns < (gap.until_ns or math.inf) for gap in self.off):
             self.current, self.reading = {}, GraphReading("Off", is_old=True)
         else:
             self.reading = self._highest(at_s) or GraphReading(detail="no data" if self.lines else "")
@@ -181,9 +181,9 @@ class GraphRow:
 
     def values(self) -> Iterator[tuple[float, str, float]]:
         """Yield all visible samples: seconds since the epoch, line, value."""
-        for one in self.lines:
-            for at_s, value in zip(one.visible.times_s.tolist(), one.visible.values.tolist(), strict=True):
-                yield at_s, one.line.name, value
+        for line in self.lines:
+            for at_s, value in zip(line.visible.times_s.tolist(), line.visible.values.tolist(), strict=True):
+                yield at_s, line.line.name, value
 
     def _shown(self, line: GraphLine) -> ShownLine | None:
         """Return the line, or None if nothing of it is in the time range."""
@@ -227,7 +227,7 @@ class GraphRow:
                 return reading._replace(detail=f"index {count_text(max(indices))}")
             return reading
         old = max(
-            (one for one in self._read_lines if one.last[0] <= data.end_s), key=lambda one: one.last, default=None
+            (line for line in self._read_lines if line.last[0] <= data.end_s), key=lambda line: line.last, default=None
         )
         if old is None:
             return GraphReading(detail="no data" if self.lines else "")
@@ -243,7 +243,7 @@ class GraphRow:
         value = self.current[name]
         detail = ""
         if len(self.lines) > 1:
-            samples = next(one.samples for one in self.lines if one.line.name == name)
+            samples = next(line.samples for line in self.lines if line.line.name == name)
             note = self.definition.note(samples, _time_before(samples, at_s))
             detail = f"{name} {note}" if note else self.definition.highest or "highest"
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.high)
@@ -256,8 +256,8 @@ class GraphRow:
         sign, text = -1 if self.definition.is_low_bad else 1, self.definition.value_text
         found: list[tuple[float, float, str, float]] = []
         unseen_s = 0.0
-        for one in self._read_lines:
-            times_s, values, _breaks_s = one.visible
+        for line in self._read_lines:
+            times_s, values, _breaks_s = line.visible
             is_within = (times_s >= since_s) & (times_s <= until_s + SUMMED_UP_S)
             if is_within.any():
                 at = int(np.where(is_within, sign * values, -np.inf).argmax())
@@ -265,12 +265,12 @@ class GraphRow:
                 # The first sample after that time can still sum up a part of it.
                 usual = before if len(before) else after[1:]
                 usual_value = median(usual) if len(usual) else math.nan
-                found.append((sign * float(values[at]), float(times_s[at]), one.line.name, usual_value))
+                found.append((sign * float(values[at]), float(times_s[at]), line.line.name, usual_value))
                 unseen_s = max(unseen_s, longest_gap_s(times_s, since_s, min(until_s, self.data.scale.until_ns / NS)))
         if not found:
             return None
         affected = self.data.affected
-        value, at_s, name, usual_value = max(found, key=lambda one: (one[2] in affected, one))
+        value, at_s, name, usual_value = max(found, key=lambda item: (item[2] in affected, item))
         if affected and name not in affected and name in self.data.state.members:
             name = ""
         value *= sign
@@ -297,10 +297,10 @@ class GraphRow:
 
     def _fit_axis(self) -> AxisRange:
         """Make room for all that is drawn, which includes the way to the next sample outside of the time range."""
-        drawn = [one.visible.values for one in self.lines if len(one.visible.values)]
+        drawn = [line.visible.values for line in self.lines if len(line.visible.values)]
         usual = median(np.concatenate(drawn)) if drawn else 0.0
-        for one in self.lines:
-            drawn += [one.points.y[:-1][one.points.joins[:-1]], one.points.y[1:][one.points.joins[:-1]]]
+        for line in self.lines:
+            drawn += [line.points.y[:-1][line.points.joins[:-1]], line.points.y[1:][line.points.joins[:-1]]]
         values = np.concatenate(drawn or [np.zeros(1)])
         is_whole = not self.definition.quantity.unit and bool((values == np.floor(values)).all())
         return axis_range(values, usual, is_whole=is_whole, is_level=self.definition.is_stepped)

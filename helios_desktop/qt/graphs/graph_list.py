@@ -78,7 +78,7 @@ def toggle_in_view(panel: GraphsPanel, key: str) -> None:
     if _is_in_view(panel, key):
         panel.toggle(key)
         return
-    keys = [one for one in panel.shown_keys if one != key]
+    keys = [shown_key for shown_key in panel.shown_keys if shown_key != key]
     panel.show_graphs([*keys, key])
     if not _is_in_view(panel, key):
         keys.insert(max(0, len(panel.graphs) - 1), key)

@@ -76,8 +76,8 @@ class GraphPainter:
     def __init__(self, graph: GraphRow, area: QRectF, look: Look, button_px: float = 0) -> None:
         self.graph, self.area, self._look = graph, area, look
         self._scale = graph.data.scale
-        self._pixels = [self._to_pixels(one.points) for one in graph.lines]
-        self._marker_xs = [area.left() + self._scale.x_of(one.at_ns) for one in look.markers]
+        self._pixels = [self._to_pixels(line.points) for line in graph.lines]
+        self._marker_xs = [area.left() + self._scale.x_of(marker.at_ns) for marker in look.markers]
         self._threshold_y = self._y(graph.definition.high) if graph.definition.high < graph.axis.top else None
         self._covered: list[QRectF] = []
         self._named: set[str] = set()
@@ -100,8 +100,8 @@ class GraphPainter:
 
         drawn: list[ColouredLine] = []
         lines = zip(graph.lines, self._pixels, strict=True)
-        for one, whole in sorted(lines, key=lambda pair: pair[0].line.name != graph.reading.line):
-            colour, style = self._pen_of(one)
+        for line, whole in sorted(lines, key=lambda pair: pair[0].line.name != graph.reading.line):
+            colour, style = self._pen_of(line)
             is_future = whole.x > self._scale.x_of(graph.data.now_ns) + 3  # only in a replay
             parts = [(colour, only(whole, ~is_future))]
             if self._threshold_y is not None:
@@ -111,11 +111,11 @@ class GraphPainter:
             drawn += [ColouredLine(colour, points, style) for colour, points in parts if len(points.x)]
         graph.plot.show_lines(drawn)
 
-    def _pen_of(self, one: ShownLine) -> tuple[QColor, Qt.PenStyle]:
+    def _pen_of(self, line: ShownLine) -> tuple[QColor, Qt.PenStyle]:
         theme = self._look.theme
-        member = self._look.colours.get(one.line.name) if one.line.is_member else None
+        member = self._look.colours.get(line.line.name) if line.line.is_member else None
         if member is None:
-            return theme.text_tertiary if one.line.key.is_bound else theme.text, Qt.PenStyle.SolidLine
+            return theme.text_tertiary if line.line.key.is_bound else theme.text, Qt.PenStyle.SolidLine
         return QColor(member.dark if theme.name == "dark" else member.light), _PEN_STYLES[member.stroke]
 
     def _to_pixels(self, points: Polyline) -> Polyline:
@@ -166,11 +166,11 @@ class GraphPainter:
         left, right, origin = left - 3, right + 3, self.area.topLeft()
         if any(left <= x <= right for x in self._marker_xs):
             return None
-        near = [one for one in (*self._covered, *avoid) if one.left() < right and one.right() > left]
-        spans = [(one.top(), one.bottom()) for one in near]
+        near = [rect for rect in (*self._covered, *avoid) if rect.left() < right and rect.right() > left]
+        spans = [(rect.top(), rect.bottom()) for rect in near]
         if self._threshold_y is not None:
             spans.append((self._threshold_y + 1, self._threshold_y - 1))  # a label may touch it
-        lines = [extents(one, left - origin.x(), right - origin.x()) + origin.y() for one in self._pixels]
+        lines = [extents(polyline, left - origin.x(), right - origin.x()) + origin.y() for polyline in self._pixels]
         return np.hstack([np.reshape(spans, (-1, 2)).T, *lines])
 
     def _off_area(self, span: Gap) -> QRectF:
@@ -220,20 +220,20 @@ class GraphPainter:
     def _label_lines(self) -> None:
         """Name the line that has an unusual extreme, and each line that ends early where it ends."""
         graph, look, px = self.graph, self._look, self._look.measures.body
-        for one in graph.lines:
-            name, colour = look.names.of(one.line.name), self._pen_of(one)[0]
-            point = graph.reading.point if graph.reading.line == one.line.name else None
+        for line in graph.lines:
+            name, colour = look.names.of(line.line.name), self._pen_of(line)[0]
+            point = graph.reading.point if graph.reading.line == line.line.name else None
             if point is not None and graph.reading.stands_out and len(graph.lines) > 1:
                 x, y = self._x(round(point[0] * NS)), self._y(point[1])
                 sides = [(x + gap, False) for gap in (14, 40)] + [(x - gap, True) for gap in (14, 40)]
                 places = ((at, y + dy, is_right) for dy in (-12, 0, 14, 28) for at, is_right in sides)
                 self._place(name, look.theme.warning_text if graph.reading.is_high else colour, px, places)
-            if one.has_ended and len(graph.lines) > 1 and one.last[0] * NS >= self._scale.since_ns:
-                x, y = self._x(round(one.last[0] * NS)), self._y(one.last[1])
+            if line.has_ended and len(graph.lines) > 1 and line.last[0] * NS >= self._scale.since_ns:
+                x, y = self._x(round(line.last[0] * NS)), self._y(line.last[1])
                 ends = [(x - 8, y - 14, True), (x - 8, y + 14, True), (x + 8, y, False)]
                 ends += [(x - 8, y + sign * dy, True) for dy in (18, 22, 28, 34, 42) for sign in (-1, 1)]
                 if self._place(name, colour, px, ends):
-                    self._named.add(one.line.name)
+                    self._named.add(line.line.name)
 
     def _label_scale(self) -> None:
         graph, area, px, colour = self.graph, self.area, self._look.measures.axis, self._look.theme.text_tertiary
@@ -307,13 +307,13 @@ class GraphPainter:
         graph, scale, end_s = self.graph, self._scale, self.graph.data.end_s
         if not graph.lines or math.isinf(graph.definition.valid_s):
             return
-        lines = [one.points for one in graph.lines]
+        lines = [line.points for line in graph.lines]
         gaps = times_without_data(lines, scale.since_ns / NS, end_s, scale.width_px, graph.definition.valid_s)
         blind_ns = graph.data.blind_ns
         if blind_ns is not None and (not gaps or gaps[-1][1] < end_s):
             gaps.append((max(blind_ns / NS, *(float(points.x[-1]) for points in lines)), end_s))
-        explained = [(one.since_ns / NS, one.until_ns / NS) for one in self._look.outages]
-        explained += [(one.since_ns / NS, (one.until_ns or math.inf) / NS) for one in graph.off]
+        explained = [(outage.since_ns / NS, outage.until_ns / NS) for outage in self._look.outages]
+        explained += [(gap.since_ns / NS, (gap.until_ns or math.inf) / NS) for gap in graph.off]
         for first_s, last_s in gaps:
             if not any(
                 since - first_s < FRESH_S and last_s - until < FRESH_S and until > first_s for since, until in explained
@@ -361,24 +361,24 @@ class GraphPainter:
             return
         left, room, step = self.area.right() + NAME_GAP_PX, look.measures.names - NAME_GAP_PX, px + 3
         # A line that has ended can have a value at the pointer.
-        lines = [one for one in graph.lines if one.line.name not in self._named or one.line.name in graph.current]
-        lines.sort(key=lambda one: (one.line.name not in graph.current, -one.last[1]))
+        lines = [line for line in graph.lines if line.line.name not in self._named or line.line.name in graph.current]
+        lines.sort(key=lambda line: (line.line.name not in graph.current, -line.last[1]))
         del lines[int(self.area.height() // step) + 1 :]
-        lines.sort(key=lambda one: -one.last[1])
+        lines.sort(key=lambda line: -line.last[1])
         values = {name: graph.definition.value_text(value) for name, value in graph.current.items()}
         has_values = len(graph.lines) > 1 and (graph.data.studied is None or graph.reading.point is None)
         for name, value in values.items():
             has_values &= measure_text(look.names.of(name), px) + 6 + measure_text(value, px) <= room
-        wanted = [self._y(one.last[1]) for one in lines]
-        for one, y in zip(lines, spread(wanted, step, self.area.top() + 4, self.area.bottom() - 4), strict=True):
-            colour, style = self._pen_of(one)
-            name = fit_name(look.names, one.line.name, px, room, QFont.Weight.Normal)
-            width = draw_text(painter, left, y, name, colour if one.line.is_member else look.theme.text_secondary, px)
+        wanted = [self._y(line.last[1]) for line in lines]
+        for line, y in zip(lines, spread(wanted, step, self.area.top() + 4, self.area.bottom() - 4), strict=True):
+            colour, style = self._pen_of(line)
+            name = fit_name(look.names, line.line.name, px, room, QFont.Weight.Normal)
+            width = draw_text(painter, left, y, name, colour if line.line.is_member else look.theme.text_secondary, px)
             if style is not Qt.PenStyle.SolidLine:
                 painter.setPen(QPen(colour, 1, style))
                 painter.drawLine(QLineF(left, y + px / 2 + 1, left + width, y + px / 2 + 1))
             if has_values:
-                value = values.get(one.line.name, "")
+                value = values.get(line.line.name, "")
                 draw_text(painter, left + room, y, value, look.theme.text, px, is_right=True)
 
 

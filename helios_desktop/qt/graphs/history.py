@@ -93,9 +93,9 @@ def incidents_of(events: Iterable[tuple[int, Event]]) -> tuple[IncidentMark, ...
 
 def start_of(series: SeriesStore, default_ns: int) -> int:
     """Return since when these series are complete. They keep only their latest samples."""
-    found = [one for _key, one in series.items() if len(one)]
-    full = [float(one.times_s[0]) for one in found if len(one) >= CAPACITY]
-    first_s = max(full) if full else min((float(one.times_s[0]) for one in found), default=math.inf)
+    found = [line for _key, line in series.items() if len(line)]
+    full = [float(series.times_s[0]) for series in found if len(series) >= CAPACITY]
+    first_s = max(full) if full else min((float(series.times_s[0]) for series in found), default=math.inf)
     # A float of this size is up to 0.1 µs off. The observation of the first sample must not count as an earlier one.
     return default_ns if math.isinf(first_s) else int(math.nextafter(first_s, 0) * NS)
 
@@ -144,7 +144,7 @@ class History:
             begun = [spans[0].since_ns for spans in state.role_spans.values() if spans]
             since_ns = min((since_ns, *begun))
         # The state has the latest version of each open incident.
-        latest = {one.key: one for one in state.open_incidents}
+        latest = {incident.key: incident for incident in state.open_incidents}
         incidents = tuple(
             mark._replace(incident=latest.get(mark.incident.key, mark.incident))
             for mark in incidents_of((number, log[number]) for number in log.select(_INCIDENTS, log.first))
@@ -236,8 +236,8 @@ def _read_period(reader: JournalReader, since_ns: int, until_ns: int, length_ns:
         return None
     series: dict[SeriesKey, Sampled] = {}
     columns = max(1, COLUMNS * (end_ns - max(first_ns, since_ns)) // length_ns)
-    for key, one in store.items():
-        few = downsampled(one, max(first_ns, since_ns) / NS, end_ns / NS, columns, is_counter=key.kind == "counter")
+    for key, line in store.items():
+        few = downsampled(line, max(first_ns, since_ns) / NS, end_ns / NS, columns, is_counter=key.kind == "counter")
         if len(few.times_s):
             series[key] = few
     within = EventFilter(types=_INCIDENTS.types, since_ns=max(first_ns, since_ns), until_ns=end_ns)

@@ -103,7 +103,7 @@ class Lanes:
         self._state = periods[-1].state if periods else ClusterState()
         self._end_ns = end_ns = periods[-1].until_ns if periods else 0
         # The times in which this program did not run, and those in which no server reported.
-        gaps = [(one.until_ns, after.since_ns) for one, after in pairwise(periods)]
+        gaps = [(period.until_ns, after.since_ns) for period, after in pairwise(periods)]
         gaps = [(since_ns, until_ns) for since_ns, until_ns in gaps if until_ns - since_ns > STATUS_PERIOD_NS]
         gaps += [
             (max(blind.since_ns, period.since_ns), min(blind.until_ns or period.until_ns, period.until_ns))
@@ -112,7 +112,7 @@ class Lanes:
         ]
         self._gaps = [(scale.clip(since_ns), scale.clip(until_ns)) for since_ns, until_ns in gaps]
         off = visible_off_spans(periods, Topic.STATUS, scale)
-        self._off = [(scale.clip(one.since_ns), scale.clip(one.until_ns or end_ns)) for one in off]
+        self._off = [(scale.clip(gap.since_ns), scale.clip(gap.until_ns or end_ns)) for gap in off]
         self._incidents = [mark.incident for period in periods for mark in period.incidents]
         self.leads = [lead for period in periods for lead in _leads_of(period, scale)]
         self._lead_boxes = boxes(self.leads, scale, lambda lead: (not lead.is_known, lead.leader is not None))
@@ -146,7 +146,7 @@ class Lanes:
         for left, right in self._off:
             area = QRectF(left, BELOW_LINE_PX - measures.lane, right - left, measures.lane)
             painter.fillRect(area, theme.surface)
-            captions = [one for one in captions if not left <= one.left < right]
+            captions = [caption for caption in captions if not left <= caption.left < right]
             captions.append(Caption(left, right, ("Status is turned off",), theme.text_secondary, theme.surface))
         _draw_captions(painter, measures.axis, captions, self._scale.width_px)
 
@@ -164,12 +164,12 @@ class Lanes:
             yield Caption(left, math.inf, (focus.cause_text,), colour, fill)
 
     def _paint_roles(self, painter: QPainter, theme: Theme, lane: Lane) -> Iterator[Caption]:
-        for left, right, one in boxes(lane.roles, self._scale, _precedence):
-            if one.role is Role.CANDIDATE and one.reachability not in LOST:
+        for left, right, interval in boxes(lane.roles, self._scale, _precedence):
+            if interval.role is Role.CANDIDATE and interval.reachability not in LOST:
                 draw_dashes(painter, left, 0, right - left, theme.warning, 2)
-                texts, is_notable = (self._state.role_text(one.role),), one.until_ns - one.since_ns >= NS
+                texts, is_notable = (self._state.role_text(interval.role),), interval.until_ns - interval.since_ns >= NS
                 yield Caption(left, right, texts, theme.warning_text, theme.background, can_begin_earlier=is_notable)
-            elif one.role is Role.UNKNOWN and one.reachability is Reachability.UNKNOWN:
+            elif interval.role is Role.UNKNOWN and interval.reachability is Reachability.UNKNOWN:
                 _draw_unknown(painter, theme, left, right)
             else:
                 draw_horizontal_line(painter, left, 0, right - left, theme.mark)
@@ -178,23 +178,27 @@ class Lanes:
         """Draw the times in which the node was lost, or in which the cluster had no leader."""
         spans: list[tuple[int, int, str]] = []
         if lane is None:
-            spans = [(one.since_ns, one.until_ns, "no leader") for one in self.leads if one.is_known and not one.leader]
-        for one in () if lane is None else lane.roles:
-            if one.reachability in LOST:
-                since_ns = spans.pop()[0] if spans and spans[-1][1] == one.since_ns else one.since_ns
-                spans.append((since_ns, one.until_ns, one.reachability.value))
+            spans = [
+                (interval.since_ns, interval.until_ns, "no leader")
+                for interval in self.leads
+                if interval.is_known and not interval.leader
+            ]
+        for interval in () if lane is None else lane.roles:
+            if interval.reachability in LOST:
+                since_ns = spans.pop()[0] if spans and spans[-1][1] == interval.since_ns else interval.since_ns
+                spans.append((since_ns, interval.until_ns, interval.reachability.value))
         for since_ns, until_ns, word in spans:
             if until_ns <= self._scale.since_ns or since_ns >= self._scale.until_ns:
                 continue
             left, right = self._scale.clip(since_ns), self._scale.clip(until_ns)
             draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.critical, 3)
             causes = [
-                one
-                for one in self._incidents
-                if lane is not None and lane.node in one.nodes and one.since_ns < until_ns
-                if since_ns < (one.until_ns or until_ns)
+                incident
+                for incident in self._incidents
+                if lane is not None and lane.node in incident.nodes and incident.since_ns < until_ns
+                if since_ns < (incident.until_ns or until_ns)
             ]
-            if self._focus is None or self._focus.key not in (one.key for one in causes):
+            if self._focus is None or self._focus.key not in (incident.key for incident in causes):
                 text = causes[-1].cause_text if causes else word
                 yield Caption(left, right if lane is None else math.inf, (text,), theme.critical_text, theme.background)
 
@@ -232,17 +236,17 @@ class Lanes:
     def rows(self) -> Iterator[tuple[float, str, str]]:
         """Yield the roles in the time range as a table: seconds since the epoch, node, role."""
         for lane in self.lanes:
-            for one in lane.roles:
-                if one.since_ns < self._scale.until_ns and one.until_ns > self._scale.since_ns:
-                    yield one.since_ns / 1e9, lane.node, _role_text(one, self._state)
+            for role in lane.roles:
+                if role.since_ns < self._scale.until_ns and role.until_ns > self._scale.since_ns:
+                    yield role.since_ns / 1e9, lane.node, _role_text(role, self._state)
 
     def _lead_at(self, at_ns: int) -> LeadershipInterval | None:
-        return next((one for one in self.leads if one.since_ns <= at_ns < one.until_ns), None)
+        return next((interval for interval in self.leads if interval.since_ns <= at_ns < interval.until_ns), None)
 
     def _role_at(self, node: str, at_ns: int) -> RoleInterval | None:
         lane = next((lane for lane in self.lanes if lane.node == node), None)
         known = () if lane is None else lane.roles
-        return next((one for one in known if one.since_ns <= at_ns < one.until_ns), None)
+        return next((interval for interval in known if interval.since_ns <= at_ns < interval.until_ns), None)
 
 
 def blind_since_ns(state: ClusterState) -> int | None:
@@ -271,16 +275,16 @@ def boxes(
     """
     found: list[tuple[int, int, Interval]] = []
     end = 0
-    for one in intervals[bisect_right(intervals, scale.since_ns, key=lambda one: one.until_ns) :]:
-        if one.since_ns >= scale.until_ns:
+    for interval in intervals[bisect_right(intervals, scale.since_ns, key=lambda item: item.until_ns) :]:
+        if interval.since_ns >= scale.until_ns:
             break
-        left, right = round(scale.clip(one.since_ns)), round(scale.clip(one.until_ns))
+        left, right = round(scale.clip(interval.since_ns)), round(scale.clip(interval.until_ns))
         if right >= end:
             left = max(left, end)
             end = max(right, left + 1)
-            found.append((left, end, one))
-        elif precedence(one) < precedence(found[-1][2]):
-            found[-1] = (*found[-1][:2], one)
+            found.append((left, end, interval))
+        elif precedence(interval) < precedence(found[-1][2]):
+            found[-1] = (*found[-1][:2], interval)
     return found
 
 
@@ -305,10 +309,10 @@ def _lane(name: str, periods: Sequence[Period], health: ClusterHealth) -> Lane:
     roles: list[RoleInterval] = []
     for period in periods:
         own = period.state.role_spans.get(name, ())
-        for one in role_intervals(own, period.until_ns):
-            since_ns, until_ns = max(one.since_ns, period.since_ns), min(one.until_ns, period.until_ns)
+        for interval in role_intervals(own, period.until_ns):
+            since_ns, until_ns = max(interval.since_ns, period.since_ns), min(interval.until_ns, period.until_ns)
             if until_ns > since_ns:
-                roles.append(replace(one, since_ns=since_ns, until_ns=until_ns))
+                roles.append(replace(interval, since_ns=since_ns, until_ns=until_ns))
     member = health.members.get(name) or MemberHealth(name)
     return Lane(name, member.role, member.is_lost, roles)
 
@@ -316,9 +320,11 @@ def _lane(name: str, periods: Sequence[Period], health: ClusterHealth) -> Lane:
 def _leads_of(period: Period, scale: TimeScale) -> Iterator[LeadershipInterval]:
     since_ns, state = max(scale.since_ns, period.since_ns), period.state
     # There can be very many, so only those in the time range are examined.
-    led = tuple(one for one in state.leaderships if one.until_ns is None or one.until_ns > since_ns)
-    blind = tuple(one for one in state.blind_spans if one.until_ns is None or one.until_ns > since_ns)
-    outages = tuple(one for one in state.outages if one.ended_ns is None or one.ended_ns > since_ns)
+    led = tuple(
+        leadership for leadership in state.leaderships if leadership.until_ns is None or leadership.until_ns > since_ns
+    )
+    blind = tuple(span for span in state.blind_spans if span.until_ns is None or span.until_ns > since_ns)
+    outages = tuple(outage for outage in state.outages if outage.ended_ns is None or outage.ended_ns > since_ns)
     visible = replace(state, leaderships=led, blind_spans=blind, outages=outages, now_ns=period.until_ns)
     for lead in leadership_intervals(visible):
         if lead.until_ns > since_ns and lead.since_ns < period.until_ns:
@@ -346,7 +352,7 @@ def _draw_unknown(painter: QPainter, theme: Theme, left: float, right: float, *,
 def _draw_captions(painter: QPainter, px: int, captions: Sequence[Caption], width_px: float) -> None:
     """Write the captions that have room. Those about trouble, which have no right end, go before the others."""
     taken: list[Span] = []
-    for caption in sorted(captions, key=lambda one: (math.isfinite(one.right), one.left)):
+    for caption in sorted(captions, key=lambda caption: (math.isfinite(caption.right), caption.left)):
         for text in caption.texts:
             width, left = measure_text(text, px), caption.left + _GAP_PX * bool(caption.left)
             if math.isinf(caption.right) or caption.can_begin_earlier:

@@ -88,7 +88,7 @@ class GraphsPanel(GraphCanvas):
     def graph_at(self, at: QPointF) -> GraphRow | None:
         """Return the graph at this position, or None."""
         return next(
-            (one for one in self.graphs if self.area_of(one).top() <= at.y() < self.area_of(one).bottom()), None
+            (graph for graph in self.graphs if self.area_of(graph).top() <= at.y() < self.area_of(graph).bottom()), None
         )
 
     def time_at(self, x: float) -> int:
@@ -170,7 +170,7 @@ class GraphsPanel(GraphCanvas):
         if mark is not None:
             return mark.incident.text()
         if graph is not None and at.x() > self.axis_area.right():
-            return "\n".join(one.line.name for one in graph.lines)
+            return "\n".join(line.line.name for line in graph.lines)
         if graph is None or at.x() >= self.gutter:
             return ""
         return f"{graph.definition.title}\n{graph.definition.explanation}".strip()
@@ -197,7 +197,7 @@ class GraphsPanel(GraphCanvas):
             (abs(self.gutter + self.scale.x_of(marker.at_ns) - x), -number, mark)
             for number, (mark, marker) in enumerate(self.marks)
         ]
-        distance, _number, found = min(near, default=(math.inf, 0, None), key=lambda one: one[:2])
+        distance, _number, found = min(near, default=(math.inf, 0, None), key=lambda item: item[:2])
         return found if distance <= _REACH_PX else None
 
 

@@ -98,8 +98,8 @@ def paint_history(painter: QPainter, scene: HistoryScene) -> None:
 def _paint_marks(painter: QPainter, scene: HistoryScene, *, has_position: bool) -> None:
     """Draw where incidents began, and critical events. The incident that the window shows has its colour."""
     view, theme, scale = scene.view, scene.view.theme, scene.scale
-    lasting = min((one.since_ns for one in view.state.open_incidents), default=None)
-    marks = [(one.since_ns, theme.text_secondary) for one in scene.incidents]
+    lasting = min((incident.since_ns for incident in view.state.open_incidents), default=None)
+    marks = [(incident.since_ns, theme.text_secondary) for incident in scene.incidents]
     for at_ns in critical_in_view(scene.overview, scale):
         # An incident can begin a little after the first event that belongs to it.
         is_lasting = has_position or (lasting is not None and at_ns >= lasting - STATUS_PERIOD_NS)

@@ -25,9 +25,11 @@ def describe_time(
     lines = [date_time_text(at_ns, style, with_zone=True)]
     if overview is None:
         return lines[0]
-    period = next((one for one in overview.missing_periods if one.since_ns <= at_ns < one.until_ns), None)
+    period = next((period for period in overview.missing_periods if period.since_ns <= at_ns < period.until_ns), None)
     # The last one may lead until now.
-    lead = next((one for one in reversed(overview.leads) if one.since_ns <= at_ns <= one.until_ns), None)
+    lead = next(
+        (interval for interval in reversed(overview.leads) if interval.since_ns <= at_ns <= interval.until_ns), None
+    )
     if period is not None:
         lines.append(_missing_text(period))
     elif lead is not None:

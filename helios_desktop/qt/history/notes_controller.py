@@ -219,7 +219,7 @@ class NotesController:
             recorder.remove_note(note.id)
         else:
             await in_thread(partial(remove_note, path, note.id))
-        await self._wait_until_saved(path, lambda notes: all(one.id != note.id for one in notes))
+        await self._wait_until_saved(path, lambda notes: all(other_note.id != note.id for other_note in notes))
 
     async def _save(self, path: Path, note: Note) -> None:
         recorder = self._recorder(path)

@@ -138,7 +138,7 @@ class EventDetails(DetailsPage):
         view = self._view
         strong, rest = sentence_of(row_of(0, event), {})
         self.title = strong.rstrip(",.:;")
-        name = next((one for one in view.state.members if rest.startswith(one)), "")
+        name = next((member for member in view.state.members if rest.startswith(member)), "")
         at = time_text(event.at_ns, view.times, digits=3, with_zone=True)
         meaning = explanation(event.type, event.node, time_text(event.at_ns, view.times, with_zone=True))
         return "".join(
@@ -157,7 +157,9 @@ class EventDetails(DetailsPage):
         view, incident = self._view, event.body
         if view.is_replay or not isinstance(incident, Incident):
             return []
-        latest = next((one for one in view.state.open_incidents if one.key == incident.key), None)
+        latest = next(
+            (other_incident for other_incident in view.state.open_incidents if other_incident.key == incident.key), None
+        )
         if latest is None:
             return []
         return advice.steps(latest, view.state, self.clock_text)
@@ -177,14 +179,14 @@ class EventDetails(DetailsPage):
             return paragraph(
                 "", "Loading…" if self._loading else "No other notable events within 10\N{NO-BREAK SPACE}s."
             )
-        return lines([_related_line(event, one) for one in found], 64)
+        return lines([_related_line(event, related_event) for related_event in found], 64)
 
     def _evidence(self, event: Event) -> list[str]:
         view = self._view
         sentences = " ".join(filter(None, (origin_text(event, view.state.server), happened_text(event, view.times))))
         found = []
         messages = {_OWN_MESSAGE: event.observation}
-        messages |= {f"{number}": one for number, one in enumerate(event.evidence[-MAX_EVIDENCE:])}
+        messages |= {f"{number}": observation for number, observation in enumerate(event.evidence[-MAX_EVIDENCE:])}
         keys: dict[Observation, str] = {}
         for key, observation in messages.items():
             keys.setdefault(as_quoted(observation, view.state.names_by_id), key)
@@ -227,10 +229,10 @@ def _read_related(path: Path, number: int) -> Sequence[RelatedEvent] | None:
         return None
 
 
-def _related_line(event: Event, one: RelatedEvent) -> DetailLine:
+def _related_line(event: Event, related: RelatedEvent) -> DetailLine:
     """Return a line with the distance in time, such as `+2.1 s`."""
-    other = one.event
+    other = related.event
     offset_ns = other.at_ns - event.at_ns
-    strong, text = sentence_of(row_of(one.number, other), {})
-    text = " ".join(filter(None, (text, _RELATIONS[one.relation])))
-    return DetailLine(signed_text(duration_text, offset_ns), strong, text, link=f"{_EVENT}{one.number}")
+    strong, text = sentence_of(row_of(related.number, other), {})
+    text = " ".join(filter(None, (text, _RELATIONS[related.relation])))
+    return DetailLine(signed_text(duration_text, offset_ns), strong, text, link=f"{_EVENT}{related.number}")

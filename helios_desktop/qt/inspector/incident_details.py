@@ -138,13 +138,13 @@ class IncidentDetails(DetailsPage):
         view = self._view
         found = [
             DetailLine(
-                self.clock_text(one.since_ns),
-                view.names.shorten(one.sentence),
-                "" if one.back_ns is None else "Recovering.",
+                self.clock_text(incident.since_ns),
+                view.names.shorten(incident.sentence),
+                "" if incident.back_ns is None else "Recovering.",
                 link=f"incident:{place}",
             )
-            for place, one in enumerate(view.state.open_incidents)
-            if story is None or one.key != story.incident.key
+            for place, incident in enumerate(view.state.open_incidents)
+            if story is None or incident.key != story.incident.key
         ]
         return section("Open incidents" if story is None else "Other open incidents", lines(found))
 
@@ -196,7 +196,7 @@ class IncidentDetails(DetailsPage):
 def _without_repeats(text: str, said: str) -> str:
     """Return the first sentence of a text, and the others unless `said` has their first words."""
     first, *others = re.split(r"(?<=\.) ", text)
-    return " ".join([first, *(one for one in others if " ".join(one.split()[:3]) not in said)])
+    return " ".join([first, *(sentence for sentence in others if " ".join(sentence.split()[:3]) not in said)])
 
 
 def _has_failed_link(state: ClusterState) -> bool:
@@ -207,6 +207,8 @@ def _read_state(path: Path, since_ns: int, until_ns: int) -> ClusterState | None
     try:
         with JournalReader(path) as reader:
             states = (state_then(reader, since_ns + round(share * (until_ns - since_ns))) for share in _SHARES)
-            return next((one for one in states if since_ns <= one.now_ns <= until_ns and _has_failed_link(one)), None)
+            return next(
+                (state for state in states if since_ns <= state.now_ns <= until_ns and _has_failed_link(state)), None
+            )
     except (*FAILURES, EmptyError):
         return None

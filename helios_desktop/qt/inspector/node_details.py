@@ -97,7 +97,9 @@ class NodeDetails(DetailsPage):
         last_ns = member.took_part_ns
         last_seen = "" if last_ns is None else f"It last took part {age_text(now_ns - last_ns)} ago."
         findings = [
-            paragraph("", one.text) for one in view.health.findings if node.id in one.nodes and one.text not in sentence
+            paragraph("", finding.text)
+            for finding in view.health.findings
+            if node.id in finding.nodes and finding.text not in sentence
         ]
         advice = [] if view.is_replay else node_steps(node.id, state, self.clock_text)
         # Commands, addresses and raw messages keep the full names.
@@ -192,12 +194,15 @@ class NodeDetails(DetailsPage):
         if own.capabilities.is_own_process and addresses:
             # The other members come from the member list.
             return replace(parse_address(own.name), scheme=addresses[0].scheme, source=addresses[0].source)
-        return next((one for one in addresses if one.name == own.name), addresses[0] if len(addresses) == 1 else None)
+        return next(
+            (address for address in addresses if address.name == own.name),
+            addresses[0] if len(addresses) == 1 else None,
+        )
 
     @property
     def _has_own_servers(self) -> bool:
         """Whether the members answer themselves, without gateways."""
-        return any(one.capabilities.is_own_process for one in self._view.state.observers.values())
+        return any(observer.capabilities.is_own_process for observer in self._view.state.observers.values())
 
     def _addresses(self, node: NodeState) -> str:
         gateway = self._address()
@@ -235,10 +240,10 @@ class NodeDetails(DetailsPage):
         leader = state.nodes.get(view.health.leader or "")
         if leader is not None and leader is not node:
             nodes.append(leader)
-        rows = [(name, *(value(one) for one in nodes)) for name, value in self._values()]
+        rows = [(name, *(value(node) for node in nodes)) for name, value in self._values()]
         rows = [row for row in rows if set(row[1:]) != {UNKNOWN}]  # no server reports all of these values
-        old = [column for column, one in enumerate(nodes, 1) if one.is_stale]
-        heads = [one.id + self._stale_age(one) for one in nodes]
+        old = [column for column, node in enumerate(nodes, 1) if node.is_stale]
+        heads = [node.id + self._stale_age(node) for node in nodes]
         title = "Compared with the leader" if len(nodes) == 2 else "Values"
         return section(title, table(heads, rows, old))
 
@@ -275,11 +280,16 @@ class NodeDetails(DetailsPage):
     def _storage_values(self) -> Iterator[tuple[str, Callable[[NodeState], str]]]:
         """Yield what members report about their disks, databases and certificates, if they do."""
         own = observers_by_node(self._view.state.observers.values())
-        reports = {node: one.report for node, one in own.items()}
+        reports = {node: observer.report for node, observer in own.items()}
 
         def writes_text(name: str, node: NodeState) -> str:
             report = reports.get(node.id, MemberReport())
-            found = [one.stats for known in report.measurements for one in known.writes if one.name == name]
+            found = [
+                disk_writes.stats
+                for known in report.measurements
+                for disk_writes in known.writes
+                if disk_writes.name == name
+            ]
             return latency_text(found[-1].p99_value_ms if found else None)
 
         def size(node: NodeState) -> str:

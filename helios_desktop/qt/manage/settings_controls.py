@@ -63,9 +63,9 @@ def _control(setting: Setting, value_type: inspect.Type, on_change: OnChange, na
         case inspect.FrozenSetType(item_type=inspect.LiteralType(values=values)):
             return _checkboxes([str(value) for value in values], setting.choices, on_change)
         case inspect.DictType(value_type=inner):
-            one = split_annotated(inner)[0]
+            kind = split_annotated(inner)[0]
             table = _NameTable(
-                names, lambda report: _control(setting, one, report, names), initial_value(one), on_change
+                names, lambda report: _control(setting, kind, report, names), initial_value(kind), on_change
             )
             return Control(table, table.show_value)
         case _:
@@ -198,10 +198,10 @@ class _NameTable(QWidget):
         self._value = dict(value)
         for name in self._parts.keys() - value.keys():
             self._parts.pop(name)[0].deleteLater()
-        for name, one in value.items():
+        for name, kinds in value.items():
             if name not in self._parts:
                 self._parts[name] = self._row(name)
-            self._parts[name][1].show(one)
+            self._parts[name][1].show(kinds)
         self._update_choices()
 
     def _row(self, name: str) -> tuple[QWidget, Control]:
@@ -217,7 +217,7 @@ class _NameTable(QWidget):
         remove.setAutoDefault(False)
         remove.setAccessibleName(f"Remove {title}")
         remove.clicked.connect(
-            lambda: self._on_change({other: one for other, one in self._value.items() if other != name})
+            lambda: self._on_change({other: kinds for other, kinds in self._value.items() if other != name})
         )
         line.addWidget(make_label(title), 1)
         line.addWidget(control.widget)

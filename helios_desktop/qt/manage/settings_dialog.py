@@ -133,7 +133,7 @@ class SettingsDialog(ModalDialog):
         for row in self.rows.values():
             row.show_value(row.setting.of(self._settings.current))
         path = self._settings.file.path
-        lines = [f"Line {one.line}: {one.reason}" for one in self._settings.mistakes]
+        lines = [f"Line {mistake.line}: {mistake.reason}" for mistake in self._settings.mistakes]
         show_text(self.mistakes, "\n".join((f"{path} contains errors:", *lines)) if lines else "")
         self.mistakes.setVisible(bool(lines))
 

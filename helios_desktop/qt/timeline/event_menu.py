@@ -85,7 +85,7 @@ class EventCopier:
             self._say("Cannot copy a command: nothing is recorded for this cluster.")
             return
         numbers = self._numbers()
-        rows = [row for one in numbers if (row := self.model.cache.row(one, lambda: numbers)) is not None]
+        rows = [row for number in numbers if (row := self.model.cache.row(number, lambda: numbers)) is not None]
         self._copy([command_line(path, rows)] if rows else [])
 
     def _events(self) -> Iterable[Event]:

@@ -305,7 +305,7 @@ class EventPage(QWidget):
             return None
         if at_ns > times[-1][1] and last < self.model.rowCount() - 1:
             return None
-        return min(times, key=lambda one: abs(one[1] - at_ns))[0]
+        return min(times, key=lambda item: abs(item[1] - at_ns))[0]
 
     # Messages
 

@@ -188,7 +188,10 @@ class ExportDialog(WritingDialog):
 
         def read(_progress: Progress, is_cancelled: IsCancelled) -> list[str]:
             if not file_format.has_events:
-                return [frame_line(one) for one in first_observations(source, event_filter, limit, is_cancelled)]
+                return [
+                    frame_line(observation)
+                    for observation in first_observations(source, event_filter, limit, is_cancelled)
+                ]
             return [
                 event_line(event, file_format, zone)
                 for event in first_events(source, event_filter, limit, is_cancelled)

@@ -114,7 +114,7 @@ class IncidentList(QTreeView):
         model = self._incidents
         has_room = len(model.entries) < self.height() // measures_for(self.window().width()).row
         # The side panel has the same events as the incident that is shown.
-        incidents = (one.key for one in model.entries if one.incident is not None)
+        incidents = (entry.key for entry in model.entries if entry.incident is not None)
         key = next(incidents, None) if has_room and self._view.incident is None else None
         with self._silently():
             if key != self._auto_expanded:

@@ -116,7 +116,7 @@ class IncidentModel(QAbstractItemModel):
 
     def known(self) -> list[Incident]:
         """Return the incidents, also those that the filter hides."""
-        return [one.incident for one in self._periods if one.incident is not None]
+        return [entry.incident for entry in self._periods if entry.incident is not None]
 
     def count_unseen(self) -> int:
         """Return how many incidents and changes have arrived since the last `refresh`."""
@@ -137,7 +137,7 @@ class IncidentModel(QAbstractItemModel):
         if source is None or self._is_waiting:
             return
         # Beside a past incident, a row that lasts follows the live cluster.
-        follows_live = self._view.is_past_incident and any(one.is_lasting for one in self._periods)
+        follows_live = self._view.is_past_incident and any(entry.is_lasting for entry in self._periods)
         now_ns = self._today_ns if follows_live else self._view.now_ns
         (end, revision, second), seen = self._seen, (log.end, log.revision, now_ns // NS)
         if not self._reads_all and (source.log is not log or (end < log.first and self._worker is not None)):
@@ -149,14 +149,14 @@ class IncidentModel(QAbstractItemModel):
         if not self._reads_all and seen[:2] != (end, revision):
             first = end if seen[1] == revision else log.first
             found = [(number, log[number]) for number in log.select(LISTED, first)]
-            self._listed = [*(one for one in self._listed if one[0] < first), *found]
+            self._listed = [*(item for item in self._listed if item[0] < first), *found]
             is_stale = is_stale or bool(found)
             has_changes = self._changes.add_from_log(log, end) or seen[1] != revision
         self._seen, self._seen_spans = seen, spans
-        if seen[2] != second and (self._view.is_replay or any(one.until_ns is None for one in self._periods)):
+        if seen[2] != second and (self._view.is_replay or any(entry.until_ns is None for entry in self._periods)):
             is_stale = True
         # The oldest row names the first leader, which is reported within some seconds.
-        is_starting = any(0 <= self._view.now_ns - one.since_ns < 2 * LEAD_NS for one in self._others[-1:])
+        is_starting = any(0 <= self._view.now_ns - entry.since_ns < 2 * LEAD_NS for entry in self._others[-1:])
         if is_stale or (has_changes and is_starting):
             self._find_periods()
         if is_stale or has_changes:
@@ -200,7 +200,7 @@ class IncidentModel(QAbstractItemModel):
         )
         incidents = list(rows)
         spans = ((span.since_ns, span.until_ns) for span in view.state.blind_spans)
-        blind = [span for span in spans if not any(explains_gap(one, *span) for one in incidents)]
+        blind = [span for span in spans if not any(explains_gap(entry, *span) for entry in incidents)]
         self.total = len(incidents)
         self._periods = [*incidents, *gap_entries(listed, self._past, blind)]
         self._others = [*subscription_entries(listed), *self._start()]
@@ -238,7 +238,7 @@ class IncidentModel(QAbstractItemModel):
         for entry in self._periods:
             entry.lines = None
         self.entries = list({entry.key: entry for entry in entries}.values())
-        self._serials = {one.key: self._serials.get(one.key) or next(self._next_serial) for one in self.entries}
+        self._serials = {entry.key: self._serials.get(entry.key) or next(self._next_serial) for entry in self.entries}
         self._rows = {serial: row for row, serial in enumerate(self._serials.values())}
         moved = [self.index_of(entry.key if entry else None, line and line.number) for entry, line in places]
         self.changePersistentIndexList(indexes, moved)
@@ -254,15 +254,15 @@ class IncidentModel(QAbstractItemModel):
 
     def entry_of(self, number: int) -> Entry | None:
         """Return the row that stands for an event, or to which it belongs."""
-        found = next((one for one in self.entries if number == one.number or number in one.repeats), None)
+        found = next((entry for entry in self.entries if number == entry.number or number in entry.repeats), None)
         event = self._read(number) if found is None else None
         if event is None:
             return found
         if isinstance(event.body, Incident):
             return self.entry_at(self.index_of(("incident", event.body.key)))
         kind = ChangeKind(event.type, event.node)
-        spans = ((one, one.span_of(kind)) for one in self.entries if event.type in CHANGE_TYPES)
-        return next((one for one, span in spans if span and span[0] <= event.at_ns <= span[1]), None)
+        spans = ((entry, entry.span_of(kind)) for entry in self.entries if event.type in CHANGE_TYPES)
+        return next((entry for entry, span in spans if span and span[0] <= event.at_ns <= span[1]), None)
 
     # Lines below a row
 
@@ -290,7 +290,7 @@ class IncidentModel(QAbstractItemModel):
 
     def _mark_lines(self, incident: Incident) -> list[ChangeLine]:
         marks = incident_story(incident, self._view.state, self._view.times).marks
-        lines = [ChangeLine(-1 - at, one.at_ns, f"{one.what} {one.more}".strip()) for at, one in enumerate(marks)]
+        lines = [ChangeLine(-1 - at, mark.at_ns, f"{mark.what} {mark.more}".strip()) for at, mark in enumerate(marks)]
         return lines if len(lines) > 1 else []  # a single one only repeats the row
 
     def _line_at(self, index: Index) -> ChangeLine | None:

@@ -94,7 +94,9 @@ class Switch(QCheckBox):
         painter.drawEllipse(QPointF(room.right() - 8.5 if is_on else room.left() + 8.5, room.center().y()), 5.5, 5.5)
         # A popover that was opened by a key does not know that; only the window below it does.
         windows = self.window(), (self.window().parentWidget() or self).window()
-        if self.hasFocus() and any(one.testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange) for one in windows):
+        if self.hasFocus() and any(
+            widget.testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange) for widget in windows
+        ):
             painter.setPen(QPen(theme.accent, 2))
             painter.setBrush(Qt.BrushStyle.NoBrush)
             painter.drawRoundedRect(room.adjusted(0.5, 0, -0.5, 0), 9, 9)

@@ -124,14 +124,14 @@ class AllClusters(QWidget):
         opened = self._host.opened
         for gone in self.cards.keys() - set(opened):
             self.cards.pop(gone).deleteLater()
-        for one in opened:
-            if one not in self.cards:
-                card = self.cards[one] = ClusterCard(self._content, self._view, one)
-                card.clicked.connect(lambda _is_checked, chosen=one: self.chosen.emit(chosen))
+        for cluster in opened:
+            if cluster not in self.cards:
+                card = self.cards[cluster] = ClusterCard(self._content, self._view, cluster)
+                card.clicked.connect(lambda _is_checked, chosen=cluster: self.chosen.emit(chosen))
                 card.show()
-            self.cards[one].refresh()
-        order = sorted(opened, key=lambda one: WORST_FIRST.index(self.cards[one].summary.level))
-        self.cards = {one: self.cards[one] for one in order}
+            self.cards[cluster].refresh()
+        order = sorted(opened, key=lambda cluster: WORST_FIRST.index(self.cards[cluster].summary.level))
+        self.cards = {cluster: self.cards[cluster] for cluster in order}
         self._list_incidents(opened)
         self._place()
 
@@ -141,15 +141,15 @@ class AllClusters(QWidget):
         self._place()
 
     def _list_incidents(self, opened: Sequence[OpenCluster]) -> None:
-        incidents = (one for cluster in opened for one in incidents_of(cluster))
-        listed = sorted(incidents, key=lambda one: one.incident.since_ns, reverse=True)[:_MAX_INCIDENTS]
+        incidents = (incident for cluster in opened for incident in incidents_of(cluster))
+        listed = sorted(incidents, key=lambda row: row.incident.since_ns, reverse=True)[:_MAX_INCIDENTS]
         if listed != self._listed:
             self._listed = listed
             for row in self.incidents:
                 row.deleteLater()
-            self.incidents = [IncidentButton(self._content, self._view, one) for one in listed]
-            for row, one in zip(self.incidents, listed, strict=True):
-                row.clicked.connect(lambda _is_checked, chosen=one: self.event_chosen.emit(*chosen[:2]))
+            self.incidents = [IncidentButton(self._content, self._view, incident) for incident in listed]
+            for row, incident in zip(self.incidents, listed, strict=True):
+                row.clicked.connect(lambda _is_checked, chosen=incident: self.event_chosen.emit(*chosen[:2]))
                 row.show()
             self._heading.setVisible(bool(listed))
         for row in self.incidents:

@@ -189,7 +189,9 @@ class Banner(QFrame):
         view, source = self._view, self._view.source
         if not isinstance(source, Monitor) or len(source.config.addresses) > 1:
             return False
-        only = next((one for one in active_observers(view.state) if one.node and not one.is_simulated), None)
+        only = next(
+            (observer for observer in active_observers(view.state) if observer.node and not observer.is_simulated), None
+        )
         others = sorted(view.state.nodes.keys() - observers_by_node(view.state.observers.values()).keys())
         if only is None or only.node is None or not others or only.name in self._dismissed:
             return False

@@ -163,7 +163,7 @@ class DemoPanel(QWidget):
             commands = [{**fault.end, fault.key: self._node}]
         else:
             # Only the whole network can be healed, so the other faults begin again.
-            known = {one.id: one for one in FAULTS}
+            known = {fault.id: fault for fault in FAULTS}
             others = [other for other in self._since_ns if other != key and other[0] in known]
             commands = [{"fault": "heal"}]
             commands += [known[name].command(node) for name, node in others if known[name].begin["fault"] != "stop"]

@@ -60,7 +60,7 @@ class IncidentController:
             return
         self._stop_finding()
         live = None if opened_recording(source, view.live) else view.live
-        if live is not None and any(one.key == incident.key for one in live.state.open_incidents):
+        if live is not None and any(other_incident.key == incident.key for other_incident in live.state.open_incidents):
             self._go_live()
             self._open(incident)
         elif (latest := self._latest(incident)).until_ns is not None or source.history is None:
@@ -201,7 +201,7 @@ class IncidentController:
             return incident  # the replay may not have reached its end
         numbers = source.log.select(_since(incident), source.log.first)
         known = (*self._view.state.open_incidents, *(source.log[number].body for number in reversed(numbers)))
-        return next((one for one in known if isinstance(one, Incident) and one.key == incident.key), incident)
+        return next((body for body in known if isinstance(body, Incident) and body.key == incident.key), incident)
 
 
 def _since(incident: Incident) -> EventFilter:

@@ -139,8 +139,12 @@ def tab_stops(parts: Sequence[QWidget]) -> list[QWidget]:
 
 
 def _by_line(part: QWidget) -> list[QWidget]:
-    stops = [one for one in (part, *part.findChildren(QWidget)) if _takes_tab(one) and one.window() is part.window()]
-    places = sorted(((one.mapTo(part, QPoint(0, 0)), one) for one in stops), key=lambda placed: placed[0].y())
+    stops = [
+        widget
+        for widget in (part, *part.findChildren(QWidget))
+        if _takes_tab(widget) and widget.window() is part.window()
+    ]
+    places = sorted(((widget.mapTo(part, QPoint(0, 0)), widget) for widget in stops), key=lambda placed: placed[0].y())
     lines: list[tuple[int, int, QWidget]] = []
     top = 0
     for at, stop in places:

@@ -595,8 +595,8 @@ class MainWindow(QMainWindow):
         menu.popup(button.mapToGlobal(button.rect().bottomLeft()))
 
 
-def _is_successor(one: ClusterSource | None, before: ClusterSource | None) -> bool:
+def _is_successor(source: ClusterSource | None, before: ClusterSource | None) -> bool:
     """Whether a source continues the journal of the previous one."""
-    if one is None or before is None or one is before:
+    if source is None or before is None or source is before:
         return False
-    return one.history is not None and one.history == before.history
+    return source.history is not None and source.history == before.history

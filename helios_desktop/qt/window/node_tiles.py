@@ -164,8 +164,8 @@ class NodeTile(QAbstractButton):
         """The left edge of each value."""
         measures, room = self._measures, self.width() - _LEFT
         needed = [
-            max(measure_text(one.label, measures.axis), measure_text(one.text, measures.body, MEDIUM))
-            for one in self.tile.values
+            max(measure_text(value.label, measures.axis), measure_text(value.text, measures.body, MEDIUM))
+            for value in self.tile.values
         ]
         widths = [max(px + 24, least * _scale(measures)) for px, least in zip(needed, _COLUMNS_PX, strict=False)]
         if sum(widths) > room:

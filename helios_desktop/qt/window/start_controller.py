@@ -85,7 +85,9 @@ class StartController:
 
     def refresh(self) -> None:
         """Update the list if other clusters wait for the user to sign in, and say what the page waits for."""
-        self.page.show_demo_starting("simulating", is_true=any(one.is_running_past for one in self._host.opened))
+        self.page.show_demo_starting(
+            "simulating", is_true=any(cluster.is_running_past for cluster in self._host.opened)
+        )
         if self._host.waiting != self._waiting:
             self._list_saved_clusters()
 

@@ -157,7 +157,7 @@ class StartPage(QWidget):
         self._listed = saved_clusters, problem, waiting
         had_focus = any(row.hasFocus() for row in self.saved_clusters)
         awaited = {saved_cluster.id for saved_cluster in waiting}
-        rows = (*saved_clusters, *(one for one in waiting if not one.id))
+        rows = (*saved_clusters, *(cluster for cluster in waiting if not cluster.id))
         for row in self.saved_clusters:
             row.deleteLater()
         self.saved_clusters = []
@@ -231,16 +231,16 @@ class StartPage(QWidget):
         for recent in recent_recordings(self._settings):
             if not self.isVisible():
                 return  # a cluster is shown now, which needs the processor
-            if (one := await in_thread(partial(read_recording, recent))) is not None:
-                found.append(one)
+            if (recording := await in_thread(partial(read_recording, recent))) is not None:
+                found.append(recording)
         if found == [row.recording for row in self.recordings]:
             return
         for row in self.recordings:
             row.deleteLater()
         self.recordings = []
-        for one in found:
-            row = RecordingRow(self._view, one, time.time_ns())
-            row.clicked.connect(partial(self._open_file, one.path))
+        for recording in found:
+            row = RecordingRow(self._view, recording, time.time_ns())
+            row.clicked.connect(partial(self._open_file, recording.path))
             self._files.addWidget(row)
             self.recordings.append(row)
         self._arrange()

@@ -210,7 +210,7 @@ class SubscriptionsButton(FlatButton):
         if not isinstance(source, Monitor):
             return None
         observers = source.state.observers.values()
-        return source if observers and all(one.capabilities.has_topics for one in observers) else None
+        return source if observers and all(observer.capabilities.has_topics for observer in observers) else None
 
     @property
     def topics(self) -> frozenset[Topic]:

@@ -141,7 +141,7 @@ def incident_lines(
         # Of two lines at the same time, the loss of a node is the cause.
         lines.insert(0 if event.type == "node_unreachable" else len(lines), ChangeLine(number, at_ns, text))
     merged: list[ChangeLine] = []
-    for line in sorted(lines, key=lambda one: one.at_ns):
+    for line in sorted(lines, key=lambda line: line.at_ns):
         if merged and merged[-1].text == line.text:
             merged[-1] = merged[-1]._replace(times=merged[-1].times + 1)
         else:

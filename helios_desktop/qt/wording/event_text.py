@@ -32,11 +32,11 @@ def lasting_colour(symbol: str, theme: Theme) -> QColor:
 
 def origin_text(event: Event, server: str) -> str:
     """Return how the event became known; "" if a server reported it, and nothing else confirms it."""
-    if not event.evidence or any(one.kind is Kind.LOG for one in event.evidence):
+    if not event.evidence or any(observation.kind is Kind.LOG for observation in event.evidence):
         return ""
     if event.is_derived:
         return f"Inferred from {plural(len(event.evidence), 'message')}; not reported by any {server}."
-    if any(one is event.observation for one in event.evidence):
+    if any(observation is event.observation for observation in event.evidence):
         return f"Inferred first, then confirmed by the {server}."
     return f"Reported by the {server}, and confirmed by later messages."
 

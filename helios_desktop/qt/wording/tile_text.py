@@ -87,8 +87,8 @@ class Tile(NamedTuple):
 def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
     """Return a tile per member: first those with a problem, then the leader, then the others."""
     members = [health.members.get(name) or MemberHealth(name) for name in state.nodes]
-    members.sort(key=lambda one: (_ORDER.index(_last_role(one, state)), one.id))
-    tiles = [_with_finding(_tile(one, state, health, now_ns, times), one, health) for one in members]
+    members.sort(key=lambda member: (_ORDER.index(_last_role(member, state)), member.id))
+    tiles = [_with_finding(_tile(member, state, health, now_ns, times), member, health) for member in members]
     names = short_names(state.members)
     tiles = [tile._replace(cause_parts=tuple(map(names.shorten, tile.cause_parts))) for tile in tiles]
     return sorted(tiles, key=lambda tile: (not tile.is_lost, tile.node if tile.is_lost else "", not tile.has_problem))
@@ -106,7 +106,9 @@ def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Ti
     """Return the tile with what is wrong with a member that is not lost, in place of its values."""
     if member.is_lost or not member.label:
         return tile
-    found = next((one for one in health.findings if member.id in one.nodes and one.label == member.label), None)
+    found = next(
+        (finding for finding in health.findings if member.id in finding.nodes and finding.label == member.label), None
+    )
     has_problem = found is None or found.level is not Health.HEALTHY
     return tile._replace(
         values=(), cause_parts=_parts(member.label, found.detail if found else ""), has_problem=has_problem
@@ -153,7 +155,7 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
             brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
             yield TileValue("Lag", _count(node.lag), is_lag_old, brief=brief)
     uptime = uptime_value(node, observer, now_ns, is_old=is_old)
-    if any(one.capabilities.has_topics for one in state.observers.values()):
+    if any(observer.capabilities.has_topics for observer in state.observers.values()):
         snapshot = TileValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
         for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
             yield value if off_since_ns(state, topic) is None else TileValue(value.label, TURNED_OFF, is_off=True)

@@ -54,7 +54,7 @@ class GatewayHealth:
             return False, [OVERLOADED]  # it explains the other problems
         if reason := self._why_not_serving():
             return False, [reason]
-        problems = {name: one.problems for name, one in self.readiness().items()}
+        problems = {name: readiness.problems for name, readiness in self.readiness().items()}
         is_ready, lines = True, []
         for check in Check:
             failed = [f"{name}: {found[check]}" for name, found in problems.items() if check in found]

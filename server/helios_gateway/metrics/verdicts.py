@@ -51,7 +51,9 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
     yield "helios_cluster_has_leader", {}, health.has_leader
     yield "helios_cluster_term", {}, health.term
     yield "helios_cluster_failure_tolerance", {}, health.tolerance
-    for (cause, severity), count in Counter((one.cause, one.severity) for one in readiness.incidents).items():
+    for (cause, severity), count in Counter(
+        (incident.cause, incident.severity) for incident in readiness.incidents
+    ).items():
         yield "helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count
     for member in health.members.values():
         yield from _state_set("helios_member_role", member.role, member=member.id)

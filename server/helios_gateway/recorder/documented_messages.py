@@ -61,13 +61,17 @@ def _role(state: ClusterState, running: Collection[str], node: str) -> str:
 
 def measured_latency(report: MemberReport, now_ns: int) -> Latency | None:
     """Return what was measured at a member that does not report the latency of its RPCs; None if that is nothing."""
-    recent = [one for one in report.measurements if now_ns - one.at_ns <= _RECENT_NS]
+    recent = [measurement for measurement in report.measurements if now_ns - measurement.at_ns <= _RECENT_NS]
     samples_ms = {
-        "status_request": [(one.at_ns - one.after_ns) / 1e6 for one in report.statuses if one.at_ns > one.after_ns],
-        "peer_round_trip": [took_ms for one in recent for _peer, took_ms in one.round_trips_ms],
+        "status_request": [
+            (status.at_ns - status.after_ns) / 1e6 for status in report.statuses if status.at_ns > status.after_ns
+        ],
+        "peer_round_trip": [took_ms for measurement in recent for _peer, took_ms in measurement.round_trips_ms],
     }
     aggregated = {name: _stats(values) for name, values in samples_ms.items() if values}
-    aggregated |= {kind.name.lower().replace(" ", "_"): kind.stats for one in recent for kind in one.writes}
+    aggregated |= {
+        kind.name.lower().replace(" ", "_"): kind.stats for measurement in recent for kind in measurement.writes
+    }
     return Latency(aggregated) if aggregated else None
 
 
@@ -87,7 +91,9 @@ def measured_snapshot(state: ClusterState, observation: Observation) -> tuple[st
     if report.status is None or report.measured is None or report.measured.source != observation.source:
         return None
     # The state can be that after later observations of the same batch.
-    measurement = next((one for one in report.measurements if one.at_ns == observation.received_ns), None)
+    measurement = next(
+        (measurement for measurement in report.measurements if measurement.at_ns == observation.received_ns), None
+    )
     if measurement is None or measurement.snapshot_ms is None:
         return None
     if observers_by_node(state.observers.values()).get(observer.node) is not observer:

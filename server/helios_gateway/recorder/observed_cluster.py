@@ -152,7 +152,7 @@ def heartbeat_url(clusters: Iterable[ClusterBackend]) -> str:
 
     Neither a simulation nor a webhook that is only in the file yet must keep the dead man's switch quiet.
     """
-    return next((one.alert_settings.heartbeat for one in clusters if isinstance(one, ObservedCluster)), "")
+    return next((cluster.alert_settings.heartbeat for cluster in clusters if isinstance(cluster, ObservedCluster)), "")
 
 
 def _simulated(settings: ClusterSettings) -> WatchedSimulation:

@@ -70,7 +70,7 @@ class Overview:
             self._tasks.start(self._read(self.unread), "reading incidents")
             self.unread, self._is_reading = None, True
         health = assess(state, now_ns)
-        members = sorted(health.members.values(), key=lambda one: (not one.is_lost, one.id))
+        members = sorted(health.members.values(), key=lambda member: (not member.is_lost, member.id))
         lasting = {row.incident.key: row for row in incident_rows(open_incident_events(state), [now_ns])}
         current = _latest_first(lasting.values())[:MAX_INCIDENTS]
         past = [row for key, row in self._rows.items() if key not in lasting][: MAX_INCIDENTS - len(current)]

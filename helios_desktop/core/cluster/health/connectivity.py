@@ -37,7 +37,7 @@ def peer_links(state: ClusterState) -> list[PeerLink]:
             if contact.is_lost:
                 add(node, peer, works=False)
             # Messages in one direction prove no link, and the last ones can be from before a cut.
-            elif all(members[one].reachability is Reachability.REACHABLE for one in (node, peer)):
+            elif all(members[end].reachability is Reachability.REACHABLE for end in (node, peer)):
                 add(node, peer, works=True)
     for node, member in members.items():
         if member.reachability is Reachability.PARTITIONED and health.leader not in (None, node):

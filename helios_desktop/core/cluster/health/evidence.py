@@ -47,8 +47,8 @@ class Evidence:
         self.state = state
         self.now_ns = state.now_ns
         # After another gateway has taken over, the observers can differ in how often they poll.
-        known = (one.capabilities for one in state.observers.values() if one.node)
-        self.capabilities = max(known, key=lambda one: one.slowdown, default=Capabilities())
+        known = (observer.capabilities for observer in state.observers.values() if observer.node)
+        self.capabilities = max(known, key=lambda capabilities: capabilities.slowdown, default=Capabilities())
         self.cut_off_ns = self.capabilities.contact_timeout_ns + self.capabilities.status_period_ns
         self.duplicates = self._find_duplicates()
         # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.
@@ -61,7 +61,7 @@ class Evidence:
         self.observers = {node: by_node[node] for node in state.members if node in by_node}
         self.valid = {node: observer for node, observer in self.observers.items() if self._is_valid(observer)}
         dropped = {change.node for change in state.changes if change.kind == "dropped"}
-        self.voters = frozenset(node for node, one in state.members.items() if not one.is_learner) - dropped
+        self.voters = frozenset(node for node, member in state.members.items() if not member.is_learner) - dropped
         self.quorum = quorum_of(len(self.voters))
         self.is_partial = any(observer.report.hides_members for observer in self.observers.values())
         self.conditions: dict[str, list[ProvedCondition]] = {}
@@ -95,7 +95,7 @@ class Evidence:
             roles = [observer.report.role for observer in observers if observer.report.role is not None]
             first_ns = max(role.at_ns for role in roles)
             is_repeated = all(observer.report.reported_ns > first_ns + NS for observer in observers)
-            if any(one.report.lists_itself_twice for one in observers) or (
+            if any(observer.report.lists_itself_twice for observer in observers) or (
                 len({role.value for role in roles}) > 1 and is_repeated
             ):
                 found.add(node)
@@ -133,13 +133,13 @@ class Evidence:
         latest = next(reversed(self.measurements(node)), None)
         if latest is None or latest.links is None or latest.links_since_ns is None:
             return 0
-        peers = [peer for peer, one in self.state.members.items() if peer != node and one.is_started]
+        peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
         new = sum(self.has_joined(peer, self.now_ns - latest.links_since_ns + 2 * NS) for peer in peers)
         return max(0, len(peers) - new - latest.links)
 
     def is_cut_off(self, node: str) -> bool:
         """Return whether it misses all its links, or more than those to members that may be down."""
-        peers = [peer for peer, one in self.state.members.items() if peer != node and one.is_started]
+        peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
         missing = self.missing_links(node)
         return missing > sum(not self.measurements(peer) for peer in peers) or 0 < missing == len(peers)
 
@@ -178,12 +178,15 @@ class Evidence:
         """
         observers = self.state.observers.values()
         if not self.capabilities.is_own_process or any(
-            node is not None and one.node == node and not _is_first_attempt(one) for one in observers
+            node is not None and observer.node == node and not _is_first_attempt(observer) for observer in observers
         ):
             return False
         if len(observers) > 1:
             return any(map(_is_first_attempt, observers))
-        return all(len(one.report.statuses) < _STATUSES_UNTIL_FOUND and not one.report.timed_out for one in observers)
+        return all(
+            len(observer.report.statuses) < _STATUSES_UNTIL_FOUND and not observer.report.timed_out
+            for observer in observers
+        )
 
     def lacks_quorum_without(self, voters: int) -> bool:
         """Return whether the cluster has no quorum without this many voters."""
@@ -191,7 +194,7 @@ class Evidence:
 
     def has_joined(self, node: str, within_ns: int) -> bool:
         """Return whether the member was added within that time."""
-        added = (one for one in self.state.changes if one.kind == "added" and one.node == node)
+        added = (change for change in self.state.changes if change.kind == "added" and change.node == node)
         return any(self.now_ns - change.at_ns <= within_ns for change in added)
 
     def has_majority(self, node: str, within_ns: int = 0) -> bool | None:
@@ -200,8 +203,10 @@ class Evidence:
         within_ns: a lost peer still counts if it responded within this time
         """
         contacts = [self.contacts(node).get(peer) for peer in self.voters - {node}]
-        lost = sum(one is not None and one.is_lost is True and one.silent_ns > within_ns for one in contacts)
-        unknown = sum(one is None or one.is_lost is None for one in contacts)
+        lost = sum(
+            contact is not None and contact.is_lost is True and contact.silent_ns > within_ns for contact in contacts
+        )
+        unknown = sum(contact is None or contact.is_lost is None for contact in contacts)
         return False if self.lacks_quorum_without(lost) else None if self.lacks_quorum_without(lost + unknown) else True
 
 

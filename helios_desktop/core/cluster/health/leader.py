@@ -41,7 +41,9 @@ def find_leadership(evidence: Evidence) -> Leadership:
         is_deposed = evidence.lacks_quorum_without(max(later, without)) or _is_replaced(node, term, evidence)
         if not is_deposed and evidence.has_majority(node) is not False:
             return Leadership(True, node, voters[node].report.present_term)
-        followers = {other for other, one in voters.items() if _term(one) == term and _is_steady_follower(one)}
+        followers = {
+            other for other, observer in voters.items() if _term(observer) == term and _is_steady_follower(observer)
+        }
         is_cut_off = evidence.has_majority(node, evidence.cut_off_ns) is False
         if not is_deposed and len(followers) + 1 >= evidence.quorum:
             # Until then it may only be slow, and while it commits, a majority responds.
@@ -61,7 +63,11 @@ def find_leadership(evidence: Evidence) -> Leadership:
         # Without heartbeats, they would have become candidates.
         if len(reported_ns) >= evidence.quorum:
             return Leadership(True, _find_earlier_leader(term, max(reported_ns), evidence), term or None)
-    stopped = [node for node, one in evidence.observers.items() if node in evidence.voters and is_reported_stopped(one)]
+    stopped = [
+        node
+        for node, observer in evidence.observers.items()
+        if node in evidence.voters and is_reported_stopped(observer)
+    ]
     return Leadership(False if evidence.lacks_quorum_without(len(leaderless) + len(stopped)) else None)
 
 
@@ -81,7 +87,7 @@ def _term(observer: ObserverState) -> int:
 
 def _count_later(term: int, voters: Mapping[str, ObserverState]) -> int:
     """Return how many voters are in a later term. They never follow the leader of this one again."""
-    return sum(_term(one) > term for one in voters.values()) if term else 0
+    return sum(_term(observer) > term for observer in voters.values()) if term else 0
 
 
 def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:

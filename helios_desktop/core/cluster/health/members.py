@@ -29,9 +29,9 @@ def with_change(state: ClusterState, change: MemberChange) -> ClusterState:
 def forget_old_changes(state: ClusterState) -> ClusterState:
     """Forget the changes that no rule needs any more."""
     kept = tuple(
-        one
-        for one in state.changes
-        if state.now_ns - one.at_ns <= KEPT_CHANGES_NS or (one.kind == "dropped" and one.node in state.members)
+        change
+        for change in state.changes
+        if state.now_ns - change.at_ns <= KEPT_CHANGES_NS or (change.kind == "dropped" and change.node in state.members)
     )
     return state if len(kept) == len(state.changes) else replace(state, changes=kept)
 
@@ -42,7 +42,7 @@ def after_peer_change(state: ClusterState, change: PeerChange, observation: Obse
     if kind == "added" and node and node not in members and 0 < len(members) < MAX_MEMBERS:
         members = {**members, node: ListedMember(node, change.peer_address or "")}
     elif kind == "removed" and node in members:
-        members = {other: one for other, one in members.items() if other != node}
+        members = {other: member for other, member in members.items() if other != node}
     else:
         return state
     at_ns = observation.received_ns
@@ -63,7 +63,7 @@ def after_member_list(
         return state, []
     is_leader = after.report.has_role(Role.LEADER) and (after.report.present_term or 0) >= (state.term or 0)
     state = _with_details(state, listed, after, is_current=is_leader or (earlier is not None and earlier != listed))
-    names = {one.member_id: node for node, one in state.members.items() if one.member_id}
+    names = {member.member_id: node for node, member in state.members.items() if member.member_id}
     listed, known = _renamed(listed, names), state.members.keys()
     earlier = None if earlier is None else _renamed(earlier, names)
     if is_leader or not known:
@@ -73,17 +73,21 @@ def after_member_list(
     else:
         added, removed = set() if state.health.leader else listed.keys() - known, set()
     # Another member may have applied a change a moment earlier.
-    fresh = {one.node for one in state.changes if state.now_ns - one.at_ns < after.valid_ns and one.kind in _CHANGES}
+    fresh = {
+        change.node
+        for change in state.changes
+        if state.now_ns - change.at_ns < after.valid_ns and change.kind in _CHANGES
+    }
     behind = {node for node in fresh if earlier is None or (node in earlier) == (node in listed)}
     added, removed = added - behind, removed - behind
-    if is_leader and any(one.kind == "dropped" and one.node in listed for one in state.changes):
-        kept = (one for one in state.changes if one.kind != "dropped" or one.node not in listed)
+    if is_leader and any(change.kind == "dropped" and change.node in listed for change in state.changes):
+        kept = (change for change in state.changes if change.kind != "dropped" or change.node not in listed)
         state = replace(state, changes=tuple(kept))
     if removed and _lead_themselves(state, removed, after):
         removed = set()
     if len(removed) > 1 and not added and not _is_agreed(state, listed):
         state, removed = _drop(state, removed)
-    members = {node: one for node, one in state.members.items() if node not in removed}
+    members = {node: member for node, member in state.members.items() if node not in removed}
     members |= {node: listed[node] for node in added}
     if not (added or removed) or len(members) > MAX_MEMBERS:
         return state, []
@@ -100,12 +104,12 @@ def after_member_list(
 
 
 def _listed(observer: ObserverState) -> Members | None:
-    return None if observer.report.members is None else {one.id: one for one in observer.report.members.value}
+    return None if observer.report.members is None else {member.id: member for member in observer.report.members.value}
 
 
 def _renamed(listed: Members, names: Mapping[str, str]) -> Members:
     """Return a list with the present names, which its server may not know yet."""
-    return {names.get(one.member_id, node): one for node, one in listed.items()}
+    return {names.get(member.member_id, node): member for node, member in listed.items()}
 
 
 def _with_members(state: ClusterState, members: Members) -> ClusterState:
@@ -114,7 +118,7 @@ def _with_members(state: ClusterState, members: Members) -> ClusterState:
 
 def _with_details(state: ClusterState, listed: Members, observer: ObserverState, *, is_current: bool) -> ClusterState:
     """Take new names, addresses and roles from a list. An etcd member gets its name when it first starts."""
-    names = {one.member_id: one for one in listed.values() if one.member_id}
+    names = {member.member_id: member for member in listed.values() if member.member_id}
     members, changes, incidents, spans = {}, state.changes, state.open_incidents, state.role_spans
     for node, known in state.members.items():
         new = names.get(known.member_id) or listed.get(node) or known
@@ -127,10 +131,12 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
         members[new.id] = replace(new, address=new.address or known.address, is_learner=is_learner)
         if new.id != node:
             spans = rename_role_spans(spans, node, new.id)
-            changes = tuple(replace(one, node=new.id) if one.node == node else one for one in changes)
+            changes = tuple(replace(change, node=new.id) if change.node == node else change for change in changes)
             incidents = tuple(
-                replace(one, nodes=tuple(sorted({*one.nodes, new.id} - {node}))) if node in one.nodes else one
-                for one in incidents
+                replace(incident, nodes=tuple(sorted({*incident.nodes, new.id} - {node})))
+                if node in incident.nodes
+                else incident
+                for incident in incidents
             )
     if members == state.members:
         return state
@@ -140,23 +146,27 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
 def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:
     """Return whether members that a list leaves out still have a leader among them: there are two clusters."""
     leaders = (
-        one.node if one.report.has_role(Role.LEADER) else one.report.status and one.report.status.value.leader
-        for one in state.observers.values()
-        if one.node in removed and not one.is_stale and one is not lister
+        observer.node
+        if observer.report.has_role(Role.LEADER)
+        else observer.report.status and observer.report.status.value.leader
+        for observer in state.observers.values()
+        if observer.node in removed and not observer.is_stale and observer is not lister
     )
     return any(leader in removed for leader in leaders)
 
 
 def _is_agreed(state: ClusterState, listed: Members) -> bool:
     """Return whether a quorum of the known voters has this list."""
-    voters = {node for node, one in state.members.items() if not one.is_learner}
-    agreeing = {one.node for one in state.observers.values() if (_listed(one) or {}).keys() == listed.keys()}
+    voters = {node for node, member in state.members.items() if not member.is_learner}
+    agreeing = {
+        observer.node for observer in state.observers.values() if (_listed(observer) or {}).keys() == listed.keys()
+    }
     return len(agreeing & voters) >= quorum_of(len(voters))
 
 
 def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]:
     """Mark members as dropped. Returns those that have been for so long that they are removed."""
-    dropped_ns = {one.node: one.at_ns for one in state.changes if one.kind == "dropped"}
+    dropped_ns = {change.node: change.at_ns for change in state.changes if change.kind == "dropped"}
     for node in sorted(nodes - dropped_ns.keys()):
         state = with_change(state, MemberChange("dropped", node, state.now_ns, state.now_ns))
     return state, {node for node in nodes if state.now_ns - dropped_ns.get(node, state.now_ns) > KEPT_CHANGES_NS}

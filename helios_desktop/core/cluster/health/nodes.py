@@ -59,8 +59,8 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
     uptime, status = report.uptime, report.status
     if uptime is None or status is None:
         return False
-    later = takewhile(lambda one: one.since_ns >= uptime.at_ns, reversed(roles))
-    if any(one.reachability in LOST and one.since_ns < status.at_ns for one in later):
+    later = takewhile(lambda span: span.since_ns >= uptime.at_ns, reversed(roles))
+    if any(span.reachability in LOST and span.since_ns < status.at_ns for span in later):
         return True
     return uptime.observation.epoch < status.observation.epoch and status.at_ns - uptime.at_ns > _UPTIME_DUE_NS
 

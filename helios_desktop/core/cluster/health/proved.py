@@ -24,17 +24,21 @@ _MAX_OVERLAPPING: Final = 100
 
 def look_back(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:
     """Return the answers of `leader.py`, `reachability.py` and `writes.py`."""
-    conditions = [one for found in evidence.conditions.values() for one in found]
-    losses = {node: one for one in conditions if one.is_lost for node in one.nodes}
-    outages = [one.outage for one in conditions if one.outage is not None]
-    leadership = _find_leadership(evidence, losses, next((one for one in outages if one.is_leaderless), None))
+    conditions = [condition for found in evidence.conditions.values() for condition in found]
+    losses = {node: condition for condition in conditions if condition.is_lost for node in condition.nodes}
+    outages = [condition.outage for condition in conditions if condition.outage is not None]
+    leadership = _find_leadership(evidence, losses, next((outage for outage in outages if outage.is_leaderless), None))
     members = {}
     for node, listed in evidence.state.members.items():
         member = _assess(node, evidence, leadership, losses.get(node))
         members[node] = replace(member, role=Role.LEARNER) if listed.is_learner else member
-    stops = [one.outage for one in conditions if one.outage and one.outage.is_proved and one.severity > Severity.NOTICE]
+    stops = [
+        condition.outage
+        for condition in conditions
+        if condition.outage and condition.outage.is_proved and condition.severity > Severity.NOTICE
+    ]
     verdict = WriteVerdict(text="The logs do not show whether writes work.")
-    if any(one.is_refused for one in stops):
+    if any(outage.is_refused for outage in stops):
         verdict = WriteVerdict(Writes.STOPPED, "Writes are refused.", is_refused=True)
     elif stops and leadership.leader is None:
         verdict = WriteVerdict(Writes.STOPPED, "Writes are stopped.")
@@ -92,20 +96,20 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
 def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
     """Return `ClusterState.outages`. One that lasts has no end yet, although the source knows it."""
     known, now_ns = evidence.state.outages, evidence.now_ns
-    present = {outage_key(one): one for one in _present_outages(evidence)}
-    if not present and all(one.ended_ns is not None for one in known[-_MAX_OVERLAPPING:]):
+    present = {outage_key(outage): outage for outage in _present_outages(evidence)}
+    if not present and all(outage.ended_ns is not None for outage in known[-_MAX_OVERLAPPING:]):
         return known
-    updated = {outage_key(one): one for one in known[-_MAX_OVERLAPPING:]}
-    for key, one in present.items():
-        is_over = one.ended_ns is not None and one.ended_ns <= now_ns
-        lasted_ns = now_ns if one.ended_ns is None else min(one.lasted_ns, now_ns)
-        updated[key] = one if is_over else replace(one, lasted_ns=lasted_ns, ended_ns=None)
+    updated = {outage_key(outage): outage for outage in known[-_MAX_OVERLAPPING:]}
+    for key, outage in present.items():
+        is_over = outage.ended_ns is not None and outage.ended_ns <= now_ns
+        lasted_ns = now_ns if outage.ended_ns is None else min(outage.lasted_ns, now_ns)
+        updated[key] = outage if is_over else replace(outage, lasted_ns=lasted_ns, ended_ns=None)
     return (*known[:-_MAX_OVERLAPPING], *updated.values())[-MAX_SPANS:]
 
 
 def _present_outages(evidence: Evidence) -> Iterator[Outage]:
     for conditions in evidence.conditions.values():
-        yield from (one.outage for one in conditions if one.outage is not None)
+        yield from (condition.outage for condition in conditions if condition.outage is not None)
 
 
 def outage_key(outage: Outage) -> tuple[object, ...]:

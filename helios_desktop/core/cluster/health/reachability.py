@@ -40,7 +40,7 @@ def _is_lost_from_start(node: str, evidence: Evidence) -> bool:
     if (before := state.health.members.get(node)) is not None and before.is_lost:
         return not before.is_begin_seen
     is_older = not state.has_hindsight and not evidence.has_joined(node, evidence.now_ns)
-    return is_older and all(one.reachability is not Reachability.REACHABLE for one in state.role_spans.get(node, ()))
+    return is_older and all(span.reachability is not Reachability.REACHABLE for span in state.role_spans.get(node, ()))
 
 
 def _member(
@@ -135,7 +135,7 @@ def _own_role(valid: ObserverState | None) -> Role:
 
 
 def _latest_report(evidence: Evidence) -> Observation | None:
-    latest = max(evidence.valid.values(), key=lambda one: one.report.reported_ns, default=None)
+    latest = max(evidence.valid.values(), key=lambda observer: observer.report.reported_ns, default=None)
     return None if latest is None else latest.report.last_report
 
 
@@ -206,8 +206,8 @@ def _is_isolated(
         return False
     reported_ns, timeout_ns = observer.report.reported_ns, evidence.capabilities.contact_timeout_ns
     led_since_ns = sorted(
-        max(known.at_ns for known in (one.report.role, one.report.term) if known is not None)
-        for other, one in evidence.valid.items()
+        max(known.at_ns for known in (observer.report.role, observer.report.term) if known is not None)
+        for other, observer in evidence.valid.items()
         if other in evidence.voters and other != node and not evidence.has_no_leader(other)
     )
     # If the others ended their election only shortly before its last report, it may have taken part.
@@ -223,7 +223,7 @@ def _reporting_member(node: str, observer: ObserverState, evidence: Evidence, le
     leader = evidence.valid.get(leadership.leader or "")
     led_ns = 0 if leader is None or leader.report.role is None else leader.report.role.at_ns
     if report.has_role(Role.LEADER):
-        stopped = [other for other, one in evidence.observers.items() if is_reported_stopped(one)]
+        stopped = [other for other, observer in evidence.observers.items() if is_reported_stopped(observer)]
         if evidence.lacks_quorum_without(len(evidence.voters.intersection(stopped))):
             return _member(node, Reachability.REACHABLE, "reports that it is running", own, role)
         if leadership.exists is False and evidence.has_majority(node, evidence.cut_off_ns) is False:
@@ -264,7 +264,7 @@ def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> Mem
         return _member(node, Reachability.UNKNOWN, text, observer.report.measured)
     last_ns = None if observer is None else observer.last_ns
     measured = [other for other in evidence.observers if evidence.measurements(other)]
-    absent = sum(one.is_started and other not in measured for other, one in evidence.state.members.items())
+    absent = sum(member.is_started and other not in measured for other, member in evidence.state.members.items())
     if observer is not None and measured and all(evidence.missing_links(other) >= absent for other in measured):
         shown_by = evidence.observers[measured[0]].report.measured
         text = "responds neither to the monitor nor to its peers"
@@ -284,7 +284,8 @@ def _is_probably_stopped(observer: ObserverState, evidence: Evidence, leadership
     if member_since_ns(evidence.state, observer.node or "") > (observer.since_ns or 0) + NS:
         return False  # it was added again since
     is_replaced = any(
-        (one.report.present_term or 0) > (observer.report.present_term or 0) for one in evidence.valid.values()
+        (other_observer.report.present_term or 0) > (observer.report.present_term or 0)
+        for other_observer in evidence.valid.values()
     )
     if not observer.capabilities.is_own_process:
         # A gateway can be down without its node. It is retried rarely, so an old refusal proves nothing.

@@ -50,7 +50,7 @@ class Trouble(NamedTuple):
     @property
     def since_ns(self) -> int:
         """The time of the last report before it."""
-        return min(one.since_ns for one in self.intervals)
+        return min(interval.since_ns for interval in self.intervals)
 
 
 Links = Mapping[str, Sequence[Interval]]
@@ -82,7 +82,7 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
 
 def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
     """Yield times until which requests failed because the member was away."""
-    yield from (one.at_ns for one in evidence.state.changes if one.node == peer)
+    yield from (change.at_ns for change in evidence.state.changes if change.node == peer)
     if peer in evidence.valid:
         yield evidence.valid[peer].steady_ns or 0
 
@@ -93,21 +93,21 @@ def _is_slow(round_trip_ms: float, fastest_ms: float) -> bool:
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the last intervals if their round trips have been slow for some time; otherwise none."""
-    slow = list(takewhile(lambda one: one.slow_ms, reversed(intervals)))[::-1]
+    slow = list(takewhile(lambda interval: interval.slow_ms, reversed(intervals)))[::-1]
     return slow if len(slow) > 1 and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
 
 
 def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the intervals with failures if requests keep failing while others work; otherwise none."""
-    failing = [one for one in intervals if one.failed > 0]
-    is_lossy = sum(one.answered > 0 for one in failing) >= _MIN_LOSSY
+    failing = [interval for interval in intervals if interval.failed > 0]
+    is_lossy = sum(interval.answered > 0 for interval in failing) >= _MIN_LOSSY
     return failing if is_lossy and intervals[-1].at_ns - failing[-1].at_ns < LASTS_NS else ()
 
 
 def failed_share(intervals: Sequence[Interval]) -> float:
     """Return the share of the requests that failed, from 0 to 1."""
-    failed = sum(one.failed for one in intervals)
-    return failed / max(1, failed + sum(one.answered for one in intervals))
+    failed = sum(interval.failed for interval in intervals)
+    return failed / max(1, failed + sum(interval.answered for interval in intervals))
 
 
 def find_trouble(
@@ -117,10 +117,12 @@ def find_trouble(
     bad = {peer: found for peer, intervals in sorted(links.items()) if (found := select(intervals))}
     if leader is None or not bad:
         return None
-    intervals = [one for found in bad.values() for one in found]
+    intervals = [interval for found in bad.values() for interval in found]
     others = [links[peer] for peer in links.keys() - bad.keys()]
     # The links of a leader go bad together, but are not found to be so in the same report.
-    is_fine = [len(found) > 1 and not any(one.failed or one.slow_ms for one in found) for found in others]
+    is_fine = [
+        len(found) > 1 and not any(interval.failed or interval.slow_ms for interval in found) for found in others
+    ]
     if others and not any(is_fine):
         return None
     nodes = tuple(bad) if others else (leader,) if len(bad) > 1 else tuple(sorted((leader, *bad)))

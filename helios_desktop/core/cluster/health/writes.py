@@ -96,7 +96,7 @@ def _statuses(evidence: Evidence, node: str) -> Sequence[MemberStatus]:
 
 def _standing(statuses: Sequence[MemberStatus], field: str) -> list[MemberStatus]:
     """Return the last statuses in which a field has its present value, newest first."""
-    return list(takewhile(lambda one: getattr(one, field) == getattr(statuses[-1], field), reversed(statuses)))
+    return list(takewhile(lambda status: getattr(status, field) == getattr(statuses[-1], field), reversed(statuses)))
 
 
 def _span_ns(statuses: Sequence[MemberStatus]) -> int:
@@ -116,7 +116,7 @@ def is_behind(evidence: Evidence, node: str) -> bool:
     has_waited = all((after.applied_index or 0) < (before.commit_index or 0) for before, after in pairwise(last))
     work_s = 0.05 if evidence.state.health.writes is Writes.SLOW else 0.15  # so that it does not flicker
     backlog = max(_MIN_BACKLOG, work_s * _applied_per_s(last))
-    return last[-1].applied_index is not None and (has_waited or all(one.unapplied >= backlog for one in last))
+    return last[-1].applied_index is not None and (has_waited or all(status.unapplied >= backlog for status in last))
 
 
 def is_starved(evidence: Evidence, node: str) -> bool:
@@ -134,46 +134,51 @@ def is_starved(evidence: Evidence, node: str) -> bool:
 def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
     """Return how late its last statuses and its last metrics typically were; None if there are too few."""
     # More than half of the statuses must be late, because every second one competes with a request for metrics.
-    statuses = [one.delay_ms for one in _statuses(evidence, node)[-6:] if one.delay_ms is not None]
-    measurements = [one.delay_ms for one in evidence.measurements(node)[-3:]]
+    statuses = [status.delay_ms for status in _statuses(evidence, node)[-6:] if status.delay_ms is not None]
+    measurements = [measurement.delay_ms for measurement in evidence.measurements(node)[-3:]]
     return (median_low(statuses), median_low(measurements)) if len(statuses) == 6 and len(measurements) == 3 else None
 
 
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
     """Return whether its last syncs to the disk took so long that each write waits."""
-    found = [one.sync_ms for one in evidence.measurements(node)[-2:] if one.sync_ms is not None]
+    found = [measurement.sync_ms for measurement in evidence.measurements(node)[-2:] if measurement.sync_ms is not None]
     return bool(found) and found[-1] >= SLOW_SYNC_MS
 
 
 def piles_up(evidence: Evidence, node: str) -> bool:
     """Return whether the writes of its clients that wait need over a second, and do not get fewer."""
-    pending = [one.pending for one in evidence.measurements(node)[-2:]]
+    pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
     backlog = max(_MIN_BACKLOG, _applied_per_s(_statuses(evidence, node)[-3:]))
     return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
 
 
 def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
     """Return how long writes wait on average (Little's law); 0 unless several waited three times in a row."""
-    counts = [[one.pending for one in evidence.measurements(node)[-3:]] for node in nodes]
-    totals = [sum(at_once) for at_once in zip(*(one for one in counts if len(one) == 3), strict=True)]
+    counts = [[measurement.pending for measurement in evidence.measurements(node)[-3:]] for node in nodes]
+    totals = [
+        sum(at_once)
+        for at_once in zip(*(member_counts for member_counts in counts if len(member_counts) == 3), strict=True)
+    ]
     per_s = max((_applied_per_s(_statuses(evidence, node)) for node in nodes), default=0)
     return fmean(totals) / per_s if totals and min(totals) >= _MIN_WAITING and per_s else 0
 
 
 def slow_wait_s(evidence: Evidence) -> float:
     """Return from which wait on writes are slow. One through a follower needs two of the usual round trips anyway."""
-    known = (one.value for observer in evidence.valid.values() for one in observer.report.round_trips.values())
+    known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
     # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
     watched_ns = evidence.state.writes.since_ns + evidence.paced(2 * _WARM_UP_NS)
-    delays = [one for one in evidence.state.open_incidents if one.cause in ("slow_network", "slow_link")]
-    delayed_ns = min((one.since_ns for one in delays if one.since_ns > watched_ns), default=evidence.now_ns)
-    usual_ms = (min(one.ms, one.usual_ms) for one in known if one.first_ns <= delayed_ns)
+    delays = [incident for incident in evidence.state.open_incidents if incident.cause in ("slow_network", "slow_link")]
+    delayed_ns = min(
+        (incident.since_ns for incident in delays if incident.since_ns > watched_ns), default=evidence.now_ns
+    )
+    usual_ms = (min(round_trip.ms, round_trip.usual_ms) for round_trip in known if round_trip.first_ns <= delayed_ns)
     return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
 
 
 def _twice(evidence: Evidence, node: str, field: str) -> bool:
     last = evidence.measurements(node)[-2:]
-    return len(last) == 2 and all(getattr(one, field) for one in last)
+    return len(last) == 2 and all(getattr(measurement, field) for measurement in last)
 
 
 def _keeps_failing(evidence: Evidence, node: str) -> bool:
@@ -221,13 +226,13 @@ def _is_stuck_leader(evidence: Evidence, node: str) -> bool:
     # with the old commit index (wire.md §9).
     if standing[0].log_end is not None and standing[0].log_end < commit_index:
         return True
-    waiting = list(takewhile(lambda one: (one.log_end or 0) > commit_index, standing))
+    waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, standing))
     return _span_ns(standing if _twice(evidence, node, "pending") else waiting) >= evidence.paced(_STOPPED_NS)
 
 
 def _has_waiting(evidence: Evidence, node: str) -> bool:
     measurements, last = evidence.measurements(node), _statuses(evidence, node)[-2:]
-    is_waiting = len(last) == 2 and all(one.unapplied for one in last)
+    is_waiting = len(last) == 2 and all(status.unapplied for status in last)
     return is_waiting or (bool(measurements) and bool(measurements[-1].pending or measurements[-1].failed))
 
 
@@ -250,7 +255,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     if _is_warming_up(evidence):
         return replace(unknown, text="The next reports will show whether writes work.")
     active = [node for node in evidence.valid if not members[node].is_lost and not evidence.has_no_leader(node)]
-    claimants = [node for node, one in evidence.valid.items() if one.report.has_role(Role.LEADER)]
+    claimants = [node for node, observer in evidence.valid.items() if observer.report.has_role(Role.LEADER)]
     leaders = [leadership.leader] if leadership.leader else claimants
     is_led = leadership.exists and all(evidence.has_majority(node) is not False for node in leaders)
     is_calm = is_led and not blocked.keys() & active
@@ -286,14 +291,14 @@ def _judge_stopped(
     evidence: Evidence, leadership: Leadership, blocked: Mapping[str, str], *, is_quiet: bool
 ) -> WriteVerdict | None:
     stopped = WriteVerdict(Writes.STOPPED, "Writes are stopped.", blocked)
-    latest = max(filter(None, map(evidence.status, evidence.valid)), key=lambda one: one.at_ns, default=None)
+    latest = max(filter(None, map(evidence.status, evidence.valid)), key=lambda status: status.at_ns, default=None)
     if latest is not None and latest.alarms:
         return replace(stopped, text="Writes are refused.", is_refused=True)
     leader = leadership.leader or ""
     if leadership.gets_no_responses or (_is_stuck_leader(evidence, leader) and evidence.has_majority(leader)):
         return stopped
     is_proved = evidence.lacks_quorum_without(len(blocked.keys() & evidence.voters))
-    claimants = (node for node, one in evidence.valid.items() if one.report.has_role(Role.LEADER))
+    claimants = (node for node, observer in evidence.valid.items() if observer.report.has_role(Role.LEADER))
     is_cut_off = any(evidence.has_majority(node, evidence.cut_off_ns) is False for node in claimants)
     if (is_proved or is_cut_off) and leadership.exists is False:
         return stopped
@@ -319,7 +324,7 @@ def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool
     highest, statuses = history.highest, list(filter(None, map(evidence.status, evidence.valid)))
     if highest is None or not statuses:
         return False
-    return all(one.after_ns > highest.at_ns and 0 < (one.progress or 0) < highest.value for one in statuses)
+    return all(status.after_ns > highest.at_ns and 0 < (status.progress or 0) < highest.value for status in statuses)
 
 
 def _ended_with_leader(evidence: Evidence, leader: str) -> bool:
@@ -338,14 +343,16 @@ def _is_warming_up(evidence: Evidence) -> bool:
     # A member that is connected next would begin the wait again, after a moment of "Healthy".
     if all(len(evidence.measurements(node)) > 1 for node in evidence.valid) and not evidence.is_connecting():
         return False
-    return evidence.now_ns - min(one.steady_ns or 0 for one in evidence.valid.values()) < evidence.paced(_WARM_UP_NS)
+    return evidence.now_ns - min(observer.steady_ns or 0 for observer in evidence.valid.values()) < evidence.paced(
+        _WARM_UP_NS
+    )
 
 
 def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, MemberHealth]) -> bool:
     """Return whether each write has to wait for a follower whose responses are slow or mostly missing."""
 
     def is_late(intervals: Sequence[Interval]) -> bool:
-        is_slow = min((one.slow_ms for one in slow_intervals(intervals)), default=0) >= SLOW_SYNC_MS
+        is_slow = min((interval.slow_ms for interval in slow_intervals(intervals)), default=0) >= SLOW_SYNC_MS
         return is_slow or failed_share(lossy_intervals(intervals)) >= _MOSTLY
 
     links = find_intervals(evidence, leader, members)
@@ -370,7 +377,9 @@ def _find_troubled(
     # Writes that wait on one member until they time out raise the average, but say nothing about the other members.
     failing = tuple(node for node in active if _twice(evidence, node, "failed"))
     others = [node for node in active if node not in failing]
-    is_local = failing and not any(one.pending for node in others for one in evidence.measurements(node)[-2:])
+    is_local = failing and not any(
+        measurement.pending for node in others for measurement in evidence.measurements(node)[-2:]
+    )
     return failing if is_local else tuple(active)
 
 
@@ -410,9 +419,9 @@ def update_outages(
 
 def _leaderless_until_ns(evidence: Evidence) -> int:
     """Return until when statuses show that too few members were left for a leader. Older ones do not matter."""
-    stopped = {node for node, one in evidence.observers.items() if is_reported_stopped(one)} & evidence.voters
+    stopped = {node for node, observer in evidence.observers.items() if is_reported_stopped(observer)} & evidence.voters
     statuses = filter(None, map(evidence.status, evidence.voters - stopped))
-    times_ns = sorted((one.after_ns for one in statuses if one.has_leader is False), reverse=True)
+    times_ns = sorted((status.after_ns for status in statuses if status.has_leader is False), reverse=True)
     return next(
         (at_ns for count, at_ns in enumerate(times_ns, len(stopped) + 1) if evidence.lacks_quorum_without(count)), 0
     )
@@ -428,7 +437,7 @@ def _is_crawling(outage: Outage, evidence: Evidence) -> bool:
 
     def crawls(node: str) -> bool:
         statuses = _statuses(evidence, node)
-        before = [one.applied_index or 0 for one in statuses if one.after_ns <= outage.lasted_ns]
+        before = [status.applied_index or 0 for status in statuses if status.after_ns <= outage.lasted_ns]
         return _has_backlog(evidence, node) and bool(before) and (statuses[-1].applied_index or 0) <= before[-1] + 1
 
     return outage.is_unapplied and all(map(crawls, evidence.valid))
@@ -458,7 +467,7 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
     was_busy = any((rise.after_ns, rise.at_ns) == outage.began_ns for rise in rises)
     # Not one in the poll that still showed the outage: a full database accepts deletions.
     after_ns = max(outage.lasted_ns + evidence.capabilities.status_period_ns // 4, outage.began_ns[1])
-    rise = next((one for one in rises if one.at_ns > after_ns), None)
+    rise = next((rise for rise in rises if rise.at_ns > after_ns), None)
     if rise is not None and leadership.exists:
         lasted_ns = max(outage.lasted_ns, rise.after_ns if was_busy else 0)
         return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)

@@ -215,10 +215,12 @@ def most_related(event: Event, others: Iterable[tuple[int, Event]]) -> tuple[Rel
     """
     found = [RelatedEvent(number, other, relation(event, other)) for number, other in others]
     distinct: dict[tuple[str, str, str], RelatedEvent] = {}
-    for one in sorted(found, key=lambda one: _rank(event, one)):
-        distinct.setdefault((one.event.type, one.event.observer, summary(one.event)), one)
+    for related_event in sorted(found, key=lambda related_event: _rank(event, related_event)):
+        distinct.setdefault(
+            (related_event.event.type, related_event.event.observer, summary(related_event.event)), related_event
+        )
     selected = list(distinct.values())[:MAX_RELATED]
-    return tuple(sorted(selected, key=lambda one: (one.event.at_ns, one.number)))
+    return tuple(sorted(selected, key=lambda event: (event.event.at_ns, event.number)))
 
 
 def related_events(log: EventLog, number: int) -> tuple[RelatedEvent, ...]:
@@ -245,8 +247,12 @@ def relation(event: Event, other: Event) -> Relation:
     return Relation.CONSEQUENCE if event.observation in other.evidence else Relation.AROUND
 
 
-def _rank(event: Event, one: RelatedEvent) -> tuple[bool, int, int]:
-    return one.relation is Relation.AROUND, -one.event.severity, abs(one.event.at_ns - event.at_ns)
+def _rank(event: Event, related_event: RelatedEvent) -> tuple[bool, int, int]:
+    return (
+        related_event.relation is Relation.AROUND,
+        -related_event.event.severity,
+        abs(related_event.event.at_ns - event.at_ns),
+    )
 
 
 def _is_end(began: Event, ended: Event) -> bool:

@@ -85,12 +85,15 @@ def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
         for outage in state.outages
         if outage.is_leaderless and outage.is_proved
     ]
-    led = [LeadershipInterval(one.leader, one.term, one.since_ns, end_ns(one.until_ns)) for one in state.leaderships]
+    led = [
+        LeadershipInterval(leadership.leader, leadership.term, leadership.since_ns, end_ns(leadership.until_ns))
+        for leadership in state.leaderships
+    ]
     # A leader's span ends when the monitor notices it, which can be after the outage began.
     # But a leader that committed nothing for seconds was still the leader.
-    throughout = [one for one in leaderless if one.outage is not None and not one.outage.had_leader]
+    throughout = [interval for interval in leaderless if interval.outage is not None and not interval.outage.had_leader]
     layers = (blind, throughout, list(_uncertain_ends(leaderless, led, state.now_ns)), led, leaderless)
-    edges_ns = {edge_ns for layer in layers for one in layer for edge_ns in (one.since_ns, one.until_ns)}
+    edges_ns = {edge_ns for layer in layers for interval in layer for edge_ns in (interval.since_ns, interval.until_ns)}
     first_ns = kept_since_ns(state) or min(edges_ns, default=state.now_ns)
     unknown = LeadershipInterval(None, None, 0, 0, is_known=False)
     found: list[LeadershipInterval] = []
@@ -109,11 +112,11 @@ def _uncertain_ends(
     leaderless: Sequence[LeadershipInterval], led: Sequence[LeadershipInterval], now_ns: int
 ) -> Iterator[LeadershipInterval]:
     """Yield the times after the certain part of each outage in which the old leader was not yet seen to be gone."""
-    for one in leaderless:
-        old = _interval_at(led, one.until_ns)
-        if old is not None and old.since_ns < one.since_ns and one.outage is not None:
-            until_ns = min(old.until_ns, one.outage.ended_ns or now_ns)
-            yield LeadershipInterval(None, None, one.until_ns, until_ns, is_known=False)
+    for interval in leaderless:
+        old = _interval_at(led, interval.until_ns)
+        if old is not None and old.since_ns < interval.since_ns and interval.outage is not None:
+            until_ns = min(old.until_ns, interval.outage.ended_ns or now_ns)
+            yield LeadershipInterval(None, None, interval.until_ns, until_ns, is_known=False)
 
 
 def kept_since_ns(state: ClusterState) -> int | None:
@@ -129,7 +132,7 @@ def _certain_until_ns(outage: Outage, state: ClusterState) -> int:
 
 
 def _interval_at(intervals: Sequence[LeadershipInterval], at_ns: int) -> LeadershipInterval | None:
-    position = bisect_right(intervals, at_ns, key=lambda one: one.since_ns)
+    position = bisect_right(intervals, at_ns, key=lambda interval: interval.since_ns)
     return intervals[position - 1] if position and at_ns < intervals[position - 1].until_ns else None
 
 

@@ -435,14 +435,18 @@ class SeriesStore:
             # What was reported before the topic was turned off is not a present value.
             is_new = metrics is not None and metrics.at_ns >= _last_off_ns(state, Topic.CUSTOM_METRICS)
             if metrics is not None and is_new and has_present_metrics(observer, now_ns):
-                gauges = {name: one.value for name, one in metrics.value.metrics.items() if not is_counter(one)}
+                gauges = {
+                    name: metric.value for name, metric in metrics.value.metrics.items() if not is_counter(metric)
+                }
                 self._add_metrics("gauge", gauges, state, observer)
 
     def _add_counters(self, before: ClusterState, after: ClusterState) -> None:
         for name, observer in after.observers.items():
             known = before.observers[name].counter_samples if name in before.observers else {}
             if observer.counter_samples is not known:
-                new = {key: one.value for key, one in observer.counter_samples.items() if one != known.get(key)}
+                new = {
+                    key: sample.value for key, sample in observer.counter_samples.items() if sample != known.get(key)
+                }
                 self._add_metrics("counter", new, after, observer)
 
     def _add_metrics(
@@ -626,7 +630,7 @@ def longest_samples(samples: bytes, others: bytes) -> bytes:
     try:
         longest = dict(_decode(samples))
         for key, tail in _decode(others):
-            longest[key] = max(longest.get(key, tail), tail, key=lambda one: len(one.times))
+            longest[key] = max(longest.get(key, tail), tail, key=lambda tail: len(tail.times))
     except (msgspec.MsgspecError, ValueError) as error:
         raise SamplesError(str(error)) from None
     return _encode(sorted(longest.items(), key=lambda item: item[0]))

@@ -119,7 +119,9 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
     if found:
         return found[:MAX_STEPS]  # the causes of incidents are from before the connections were lost
     found += quorum_steps(state)
-    incidents = sorted(state.open_incidents, key=lambda one: RULES[one.cause].rank if one.cause in RULES else 0)
+    incidents = sorted(
+        state.open_incidents, key=lambda incident: RULES[incident.cause].rank if incident.cause in RULES else 0
+    )
     for incident in incidents:
         own = steps(incident, state, time_text, incident.back_ns)
         found += own[:1] if len(incidents) > 1 else own
@@ -255,8 +257,10 @@ def quorum_steps(state: ClusterState) -> Iterator[Step]:
 def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
     """Return the advice for what a source has proved while no member is known, so that there is no incident."""
     for observer in () if state.members else state.observers.values():
-        for one in observer.report.conditions:
-            incident = Incident(subject="", cause=one.cause, nodes=one.nodes, since_ns=state.now_ns, phrases=("", ""))
+        for condition in observer.report.conditions:
+            incident = Incident(
+                subject="", cause=condition.cause, nodes=condition.nodes, since_ns=state.now_ns, phrases=("", "")
+            )
             return steps(incident, state, time_text)
     return []
 

@@ -59,10 +59,12 @@ def update_incidents(state: ClusterState, facts: Facts, observation: Observation
     if not (state.health.findings or state.open_incidents or state.recent_incidents):
         return state, []
     grouping = _Grouping(state, facts)
-    for finding in sorted(state.health.findings, key=lambda one: (_scope(one.cause) is Scope.EFFECT, _rank(one.cause))):
+    for finding in sorted(
+        state.health.findings, key=lambda finding: (_scope(finding.cause) is Scope.EFFECT, _rank(finding.cause))
+    ):
         grouping.add(finding)
-    before = {one.key: one for one in state.open_incidents}
-    known = {one.key: one for one in state.recent_incidents}
+    before = {incident.key: incident for incident in state.open_incidents}
+    known = {incident.key: incident for incident in state.recent_incidents}
     still_open: list[Incident] = []
     ended: list[Incident] = []
     events = []
@@ -78,7 +80,10 @@ def update_incidents(state: ClusterState, facts: Facts, observation: Observation
         elif old is None or _gist(old) != _gist(updated):
             is_worse = (old or known[incident.key]).severity < updated.severity
             events.append(_event(_first_type(updated) if is_worse else "incident_changed", updated, observation))
-    recent = (*(one for one in grouping.recent if state.now_ns - (one.until_ns or 0) <= CONTINUES_NS), *ended)
+    recent = (
+        *(incident for incident in grouping.recent if state.now_ns - (incident.until_ns or 0) <= CONTINUES_NS),
+        *ended,
+    )
     return replace(state, open_incidents=tuple(still_open), recent_incidents=recent), events
 
 
@@ -146,13 +151,17 @@ class _Grouping:
             for part in (proved_part(finding, node, self._facts) for node in finding.nodes):
                 self._assign(part, self._find(part, ""))
             return
-        nodes = sorted(finding.nodes, key=lambda node: not any(node in one.nodes for one in self._candidates()))
+        nodes = sorted(
+            finding.nodes, key=lambda node: not any(node in incident.nodes for incident in self._candidates())
+        )
         for node in nodes:
             member = self._facts.members.get(node)
             since_ns = member.since_ns if member and member.is_lost and not RULES[finding.cause].is_planned else None
             part = replace(finding, nodes=(node,), since_ns=since_ns or finding.since_ns)
             home = self._homes.get(node) or (self._homes.get(nodes[0]) if since_ns is None else None)
-            incident = next((one for one in self.incidents if one.key == home), None) or self._find(part, node)
+            incident = next((incident for incident in self.incidents if incident.key == home), None) or self._find(
+                part, node
+            )
             self._homes.setdefault(node, self._assign(part, incident).key)
 
     def without_split_off(self, incident: Incident) -> Incident:
@@ -161,25 +170,31 @@ class _Grouping:
         return incident if _scope(incident.cause) is not Scope.CAUSE or not nodes else replace(incident, nodes=nodes)
 
     def _candidates(self) -> list[Incident]:
-        recent = [one for one in self.recent if one.ending is not Ending.REMOVED]
+        recent = [incident for incident in self.recent if incident.ending is not Ending.REMOVED]
         return [*reversed(self.incidents), *reversed(recent)]
 
     def _find(self, finding: Finding, node: str) -> Incident | None:
         candidates, scope = self._candidates(), _scope(finding.cause)
         if self._facts.evidence.capabilities.has_hindsight:
-            return find_proved_incident(finding, [self._with_found(one) for one in candidates], self._facts)
+            return find_proved_incident(finding, [self._with_found(incident) for incident in candidates], self._facts)
         if scope is Scope.CONDITION:
-            unexplained = (one for one in self.incidents if _scope(one.cause) is Scope.EFFECT)
-            same = next((one for one in candidates if one.cause == finding.cause), None)
+            unexplained = (incident for incident in self.incidents if _scope(incident.cause) is Scope.EFFECT)
+            same = next((incident for incident in candidates if incident.cause == finding.cause), None)
             if topic := RULES[finding.cause].topic:
-                alike = (one for one in self.incidents if one.cause in RULES and RULES[one.cause].topic == topic)
+                alike = (
+                    incident
+                    for incident in self.incidents
+                    if incident.cause in RULES and RULES[incident.cause].topic == topic
+                )
                 same = next(alike, same)
             return same or (next(unexplained, None) if RULES[finding.cause].disturbs else None)
         if scope is Scope.EFFECT or not node:
-            return next((one for one in candidates if self._explains(one, finding)), None)
-        fitting = [one for one in candidates if self._fits(one, finding)]
-        own = (one for one in fitting if node in one.nodes and _scope(one.cause) is Scope.CAUSE)
-        return next(own, None) or next((one for one in fitting if self._is_same_event(one, finding)), None)
+            return next((incident for incident in candidates if self._explains(incident, finding)), None)
+        fitting = [incident for incident in candidates if self._fits(incident, finding)]
+        own = (incident for incident in fitting if node in incident.nodes and _scope(incident.cause) is Scope.CAUSE)
+        return next(own, None) or next(
+            (incident for incident in fitting if self._is_same_event(incident, finding)), None
+        )
 
     def _with_found(self, incident: Incident) -> Incident:
         """Return the incident with the members of its findings, which one that has just begun does not have yet."""
@@ -228,7 +243,9 @@ class _Grouping:
         is_vague = _rank(finding.cause) == _UNEXPLAINED_RANK or (
             finding.is_probable and finding.level is Health.HEALTHY
         )
-        is_symptom = is_vague and all(self._facts.evidence.is_running(one, incident.since_ns) for one in finding.nodes)
+        is_symptom = is_vague and all(
+            self._facts.evidence.is_running(node, incident.since_ns) for node in finding.nodes
+        )
         old, new = RULES[incident.cause], RULES[finding.cause]
         if incident.until_ns is None and old.disturbs and (new.disturbs or is_symptom):
             return True
@@ -253,8 +270,8 @@ class _Grouping:
             may_go_on = rule.scope is Scope.EFFECT or (rule.is_planned and rule.scope is Scope.CAUSE)
             return now_ns - incident.until_ns <= _EFFECT_NS and (may_go_on or rule.is_erratic)
         is_lasting = incident.outage is not None and now_ns - (incident.outage.ended_ns or now_ns) <= TOGETHER_NS
-        present = [one for one in self.findings.get(incident.key, ()) if one.level is not Health.HEALTHY]
-        is_fresh = not present or any((one.since_ns or now_ns) >= now_ns - _EFFECT_NS for one in present)
+        present = [finding for finding in self.findings.get(incident.key, ()) if finding.level is not Health.HEALTHY]
+        is_fresh = not present or any((finding.since_ns or now_ns) >= now_ns - _EFFECT_NS for finding in present)
         is_vague = rule.scope is Scope.EFFECT or rule.is_planned or not incident.nodes
         return rule.disturbs or is_vague or is_lasting or is_fresh or incident.back_ns is not None
 
@@ -264,7 +281,7 @@ class _Grouping:
             self.incidents.append(incident)
         elif incident.until_ns is not None:
             self.recent.remove(incident)
-            if any(one.subject == incident.subject for one in self.incidents):
+            if any(other_incident.subject == incident.subject for other_incident in self.incidents):
                 return self._assign(finding, None)
             incident = replace(incident, until_ns=None, ending=None, back_ns=incident.until_ns)
             self.incidents.append(incident)
@@ -275,7 +292,7 @@ class _Grouping:
         state = self._facts.state
         since_ns = min(finding.since_ns or state.now_ns, state.now_ns)
         subject = finding.nodes[0] if finding.nodes and _scope(finding.cause) is Scope.CAUSE else finding.cause
-        while any(one.subject == subject for one in self.incidents):
+        while any(incident.subject == subject for incident in self.incidents):
             subject += "+"
         return Incident(
             subject=subject,
@@ -294,7 +311,7 @@ def _is_begin_seen(finding: Finding, since_ns: int, facts: Facts) -> bool:
     if state.has_hindsight:
         return finding.since_ns is not None
     is_loss = any(clue.kind == LOST_CLUE for clue in finding.clues)
-    if is_loss and any(not one.is_begin_seen for node, one in facts.members.items() if node in finding.nodes):
+    if is_loss and any(not member.is_begin_seen for node, member in facts.members.items() if node in finding.nodes):
         return False
     first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=since_ns)
     watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
@@ -328,12 +345,15 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
     if not (facts.evidence.valid and can_write and all(rule.can_see(facts, node) for node in nodes)):
         return incident
     back_ns = incident.back_ns or max(state.now_ns - incident.lingers_ns, incident.since_ns)
-    if any(one.kind == "restarted" and one.node in nodes and one.after_ns > back_ns for one in state.changes):
+    if any(
+        change.kind == "restarted" and change.node in nodes and change.after_ns > back_ns for change in state.changes
+    ):
         back_ns = state.now_ns  # it was down again, too briefly to be seen
     if rule.is_erratic and incident.outage is not None and state.outages:
         back_ns = max(back_ns, state.outages[-1].ended_ns or 0)  # a network that still causes elections is not well
     has_restarted = any(
-        one.kind == "restarted" and one.node in nodes and one.at_ns >= incident.since_ns for one in state.changes
+        change.kind == "restarted" and change.node in nodes and change.at_ns >= incident.since_ns
+        for change in state.changes
     )
     times = max(incident.times, 2 if rule.is_erratic and len(nodes) > 1 else 1)  # expect it to come back
     settle_s = _SETTLE_S[min(times, len(_SETTLE_S)) - 1]
@@ -353,7 +373,7 @@ def _update(incident: Incident, findings: Sequence[Finding], state: ClusterState
 def _end_of_stop_ns(incident: Incident, back_ns: int, facts: Facts) -> int:
     """Return when the last of its processes started. The monitor needs some seconds more to connect again."""
     observers = (facts.evidence.observers.get(node) for node in incident.nodes)
-    starts = [None if one is None else one.report.started_ns for one in observers]
+    starts = [None if observer is None else observer.report.started_ns for observer in observers]
     starts_ns = [back_ns if start is None or start.value <= incident.since_ns else start.value for start in starts]
     ended_ns = max(*starts_ns, (incident.outage and incident.outage.ended_ns) or 0)
     return ended_ns if 0 < back_ns - ended_ns <= _RECONNECT_NS else back_ns
@@ -362,35 +382,37 @@ def _end_of_stop_ns(incident: Incident, back_ns: int, facts: Facts) -> int:
 def _is_lasting(incident: Incident, findings: Sequence[Finding], facts: Facts) -> bool:
     """Return whether the cause is still there. Its aftermath only keeps the incident from being resolved."""
     if _scope(incident.cause) is Scope.CONDITION:
-        return any(one.cause == incident.cause for one in findings)
-    causes_ns = [one.since_ns or 0 for one in findings if one.cause == incident.cause and not one.is_probable]
+        return any(finding.cause == incident.cause for finding in findings)
+    causes_ns = [
+        finding.since_ns or 0 for finding in findings if finding.cause == incident.cause and not finding.is_probable
+    ]
     if incident.back_ns is not None and max(causes_ns, default=0) > incident.back_ns:
         return True  # it happened again, although that is over as well
-    present = [one for one in findings if one.level is not Health.HEALTHY]
+    present = [finding for finding in findings if finding.level is not Health.HEALTHY]
     if incident.cause != "slow_link" and facts.now_ns - (incident.back_ns or facts.now_ns) <= _AVERAGE_FADES_NS:
-        present = [one for one in present if one.cause != "slow_link"]
+        present = [finding for finding in present if finding.cause != "slow_link"]
     is_lost = any(facts.members[node].is_lost for node in incident.nodes if node in facts.members)
     is_loss = not RULES[incident.cause].disturbs and _scope(incident.cause) is Scope.CAUSE and bool(incident.nodes)
-    return bool(present) and (not is_loss or is_lost or any(one.cause == incident.cause for one in present))
+    return bool(present) and (not is_loss or is_lost or any(finding.cause == incident.cause for finding in present))
 
 
 def _awaits_uptime(incident: Incident, back_ns: int, facts: Facts) -> bool:
     """Return whether the next report of a member may show that its process was restarted."""
     is_vague = incident.is_probable or _rank(incident.cause) == _UNEXPLAINED_RANK or incident.cause == "stopped"
     observers = [facts.evidence.observers.get(node) for node in incident.nodes]
-    starts = [one.report.started_ns for one in observers if one is not None]
+    starts = [observer.report.started_ns for observer in observers if observer is not None]
     is_awaited = any(start is not None and start.at_ns < back_ns - 2 * NS for start in starts)
     return is_vague and is_awaited and facts.now_ns - back_ns < _RECONNECT_NS
 
 
 def _with_cause(incident: Incident, findings: Sequence[Finding], facts: Facts) -> Incident:
     """Return the incident with the best explanation so far."""
-    best = next((one for one in findings if _is_better(one, incident, facts)), None)
-    severities = [_severity(one) for one in findings if not _is_covered(one, findings)]
+    best = next((finding for finding in findings if _is_better(finding, incident, facts)), None)
+    severities = [_severity(finding) for finding in findings if not _is_covered(finding, findings)]
     if best is None:
         return replace(incident, severity=max([incident.severity, *severities]))
     rule, is_same = RULES[best.cause], best.cause == incident.cause
-    nodes = {node for one in findings if one.cause == best.cause for node in one.nodes}
+    nodes = {node for finding in findings if finding.cause == best.cause for node in finding.nodes}
     was_vague = _rank(incident.cause) == _UNEXPLAINED_RANK or (
         incident.is_probable and not RULES[incident.cause].disturbs
     )
@@ -398,14 +420,19 @@ def _with_cause(incident: Incident, findings: Sequence[Finding], facts: Facts) -
         nodes |= set(incident.nodes)
     if incident.is_probable and not best.is_probable and set(best.nodes).isdisjoint(incident.nodes):
         # The guess was wrong, for example about which side of a partition was cut off.
-        nodes = {node for one in findings if one.cause == best.cause and not one.is_probable for node in one.nodes}
+        nodes = {
+            node
+            for finding in findings
+            if finding.cause == best.cause and not finding.is_probable
+            for node in finding.nodes
+        }
     is_certain = is_same and bool(incident.nodes) and not incident.is_probable
     is_milder = is_same and rule.scope is Scope.CAUSE and (best.value or 0) < (incident.value or 0)
     best = replace(best, nodes=tuple(sorted(nodes)), is_probable=best.is_probable and not is_certain)
     best = rule.describe(replace(best, detail=incident.detail, value=incident.value) if is_milder else best)
     if root := root_cause(best.cause, incident.clues):
         # The incident began with its root cause, so it lasted longer than its present cause.
-        active, resolved = (f"{one.replace('{duration}', '')} after {root.label.lower()}" for one in best.phrases)
+        active, resolved = (f"{phrase.replace('{duration}', '')} after {root.label.lower()}" for phrase in best.phrases)
         best = replace(best, phrases=(active, resolved))
     is_calmed = rule.is_planned and incident.severity is not Severity.CRITICAL
     return replace(
@@ -432,7 +459,7 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
         return True
     if RULES[finding.cause].refutes == incident.cause and not finding.is_probable:
         return set(finding.nodes) <= set(incident.nodes) and not any(
-            one.cause == incident.cause for one in facts.state.health.findings
+            finding.cause == incident.cause for finding in facts.state.health.findings
         )
     if incident.cause in RULES and RULES[incident.cause].disturbs and (is_guess or _is_too_late(finding, incident)):
         return False  # what was measured explains more
@@ -446,10 +473,10 @@ def _is_better(finding: Finding, incident: Incident, facts: Facts) -> bool:
         return True  # the member is back, but the network is not well
     if rank == old_rank < _SERIES_RANK:
         # An attempt to repair a member can leave it with another reason not to start.
-        return not any(one.cause == incident.cause for one in facts.state.health.findings)
+        return not any(finding.cause == incident.cause for finding in facts.state.health.findings)
     if incident.is_planned:
         # Planned work that takes too long is not planned any more.
-        is_present = any(one.cause == incident.cause for one in facts.state.health.findings)
+        is_present = any(finding.cause == incident.cause for finding in facts.state.health.findings)
         return not is_present and finding.level is not Health.HEALTHY and incident.back_ns is None
     is_lost = any(facts.members[node].is_lost for node in finding.nodes if node in facts.members)
     return incident.is_probable and rank < _UNEXPLAINED_RANK and (is_guess or (is_lost and not finding.is_probable))
@@ -488,7 +515,7 @@ def _with_effects(incident: Incident, findings: Sequence[Finding], state: Cluste
     health, since_ns = state.health, incident.since_ns - TOGETHER_NS
     if _scope(incident.cause) is Scope.CONDITION and incident.outage is None and len(findings) < 2:
         return replace(incident, wrote=incident.wrote or health.writes is Writes.WORKING)
-    is_lasting = any(one.level is not Health.HEALTHY for one in findings)
+    is_lasting = any(finding.level is not Health.HEALTHY for finding in findings)
     incident = with_votes(incident, state) if is_lasting else incident
     if is_lasting and state.writes.rises and state.writes.rises[-1].after_ns > incident.since_ns:
         incident = replace(incident, wrote=True)
@@ -496,7 +523,7 @@ def _with_effects(incident: Incident, findings: Sequence[Finding], state: Cluste
     led = [span for span in led if (span.elected_ns or 0) < incident.since_ns]  # it may have begun with an election
     if led and led[-1].leader in incident.nodes and (led[-1].until_ns or state.now_ns) >= since_ns:
         incident = replace(incident, was_leader=True)
-    has_effect = any(_scope(one.cause) is Scope.EFFECT for one in findings)
+    has_effect = any(_scope(finding.cause) is Scope.EFFECT for finding in findings)
     # The cause can be found after the change of the leader is no longer a finding.
     is_related = (
         has_effect and not (incident.is_logged and incident.outage and incident.outage.is_refused)
@@ -509,10 +536,12 @@ def _with_effects(incident: Incident, findings: Sequence[Finding], state: Cluste
 def _with_outage(incident: Incident, state: ClusterState, *, has_effect: bool) -> Incident:
     outage = incident.outage
     if has_effect or (outage is not None and outage.ended_ns is None):
-        own = [one for one in state.outages[-100:] if (one.ended_ns or state.now_ns) >= incident.since_ns]
-        outage = max(own, key=lambda one: (one.ended_ns is None, one.weight), default=outage)
+        own = [outage for outage in state.outages[-100:] if (outage.ended_ns or state.now_ns) >= incident.since_ns]
+        outage = max(own, key=lambda outage: (outage.ended_ns is None, outage.weight), default=outage)
         incident = replace(incident, outage=outage, outages=max(incident.outages, len(own)))
-    restarted = {one.node for one in state.changes if one.kind == "restarted" and one.at_ns >= incident.since_ns}
+    restarted = {
+        change.node for change in state.changes if change.kind == "restarted" and change.at_ns >= incident.since_ns
+    }
     if outage is not None and not outage.is_proved and incident.nodes and restarted.issuperset(incident.nodes):
         incident = replace(incident, outage=replace(outage, is_proved=True))  # the others were not running
     return incident

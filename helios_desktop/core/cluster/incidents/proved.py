@@ -22,33 +22,38 @@ TOGETHER_NS: Final = 10 * NS
 def find_proved_incident(finding: Finding, candidates: Sequence[Incident], facts: Facts) -> Incident | None:
     """Return the incident to which a finding belongs. `candidates` has the open ones first, and the latest first."""
     rule, now_ns = RULES[finding.cause], facts.now_ns
-    known = [one for one in candidates if one.cause in RULES]
-    lasting = [one for one in known if one.until_ns is None]
+    known = [incident for incident in candidates if incident.cause in RULES]
+    lasting = [incident for incident in known if incident.until_ns is None]
     if rule.scope is Scope.EFFECT:
-        best = max(lasting, key=lambda one: _fit(one, finding, facts), default=None)
+        best = max(lasting, key=lambda incident: _fit(incident, finding, facts), default=None)
         return best if best is not None and _fit(best, finding, facts) else None
-    same = [one for one in known if one.cause == finding.cause]
-    own = (one for one in same if one.until_ns is None and not set(finding.nodes).isdisjoint(one.nodes))
+    same = [incident for incident in known if incident.cause == finding.cause]
+    own = (
+        incident for incident in same if incident.until_ns is None and not set(finding.nodes).isdisjoint(incident.nodes)
+    )
     together = (
-        one
-        for one in same
-        if (one.until_ns is None and (not _is_lost(finding.nodes, facts) or now_ns - one.since_ns <= AT_ONCE_NS))
+        incident
+        for incident in same
+        if (
+            incident.until_ns is None
+            and (not _is_lost(finding.nodes, facts) or now_ns - incident.since_ns <= AT_ONCE_NS)
+        )
         # Planned work goes from member to member.
-        or (rule.is_planned and now_ns - (one.until_ns or now_ns) <= TOGETHER_NS)
+        or (rule.is_planned and now_ns - (incident.until_ns or now_ns) <= TOGETHER_NS)
     )
     # The cause of an election can be dated a moment after it began. A member that is down can then fail to start.
     earlier = (
-        one
-        for one in lasting
-        if (RULES[one.cause].scope is Scope.EFFECT and now_ns - one.since_ns <= TOGETHER_NS)
-        or (_is_lost(finding.nodes, facts) and one.nodes == finding.nodes and one.cause == "stopped")
+        incident
+        for incident in lasting
+        if (RULES[incident.cause].scope is Scope.EFFECT and now_ns - incident.since_ns <= TOGETHER_NS)
+        or (_is_lost(finding.nodes, facts) and incident.nodes == finding.nodes and incident.cause == "stopped")
     )
     return next(own, None) or next(together, None) or (next(earlier, None) if rule.scope is Scope.CAUSE else None)
 
 
 def proved_part(finding: Finding, node: str, facts: Facts) -> Finding:
     """Return the part of a finding that is about one member, with the time at which it began there."""
-    own = next(one for one in facts.evidence.conditions[finding.cause] if node in one.nodes)
+    own = next(condition for condition in facts.evidence.conditions[finding.cause] if node in condition.nodes)
     return replace(finding, nodes=(node,), since_ns=own.since_ns, detail=own.detail, value=own.value)
 
 
@@ -76,8 +81,8 @@ def _fit(incident: Incident, effect: Finding, facts: Facts) -> int:
 
 def with_proved_outage(incident: Incident, findings: Sequence[Finding], facts: Facts) -> Incident:
     """Return the incident with the longest of the outages that its findings are about."""
-    conditions = (one for finding in findings for one in facts.evidence.conditions.get(finding.cause, ()))
-    keys = {outage_key(one.outage) for one in conditions if one.outage is not None}
+    conditions = (condition for finding in findings for condition in facts.evidence.conditions.get(finding.cause, ()))
+    keys = {outage_key(condition.outage) for condition in conditions if condition.outage is not None}
     longest, count = incident.outage, incident.outages
     for outage in facts.state.outages[-100:] if keys else ():
         if outage_key(outage) in keys:
@@ -90,22 +95,34 @@ def with_proved_outage(incident: Incident, findings: Sequence[Finding], facts: F
 def with_proved_end(incident: Incident, findings: Sequence[Finding], facts: Facts) -> Incident:
     """Return the incident with the time at which its cause was over. It is resolved when its effects are, too."""
     rule, now_ns = RULES[incident.cause], facts.now_ns
-    causes = [one for one in findings if one.cause == incident.cause or RULES[one.cause].scope is not Scope.EFFECT]
+    causes = [
+        finding
+        for finding in findings
+        if finding.cause == incident.cause or RULES[finding.cause].scope is not Scope.EFFECT
+    ]
     # A better cause hides this one for a while, but does not end it.
-    hidden = (one for one in facts.evidence.conditions.get(incident.cause, ()) if one.severity > Severity.NOTICE)
-    if causes or any(set(one.nodes) & set(incident.nodes) and (one.since_ns or 0) < now_ns for one in hidden):
+    hidden = (
+        condition
+        for condition in facts.evidence.conditions.get(incident.cause, ())
+        if condition.severity > Severity.NOTICE
+    )
+    if causes or any(
+        set(condition.nodes) & set(incident.nodes) and (condition.since_ns or 0) < now_ns for condition in hidden
+    ):
         # The incident can have begun with an effect, while the beginning of its cause is unknown.
-        is_dated = all(one.since_ns is not None for one in causes if one.cause == incident.cause)
+        is_dated = all(finding.since_ns is not None for finding in causes if finding.cause == incident.cause)
         return replace(incident, back_ns=None, is_begin_seen=incident.is_begin_seen and is_dated)
     back_ns = incident.back_ns or now_ns
     if findings:
         return replace(incident, back_ns=back_ns)
-    restarts = (one for one in facts.state.changes if one.kind == "restarted" and one.at_ns >= incident.since_ns)
+    restarts = (
+        change for change in facts.state.changes if change.kind == "restarted" and change.at_ns >= incident.since_ns
+    )
     ending = Ending.RECOVERED
     if rule.is_permanent:
         ending = Ending.EXPIRED
     elif rule.scope is Scope.CAUSE and incident.nodes and facts.state.members.keys().isdisjoint(incident.nodes):
         ending = Ending.REMOVED
-    elif rule.scope is Scope.CAUSE and any(one.node in incident.nodes for one in restarts):
+    elif rule.scope is Scope.CAUSE and any(change.node in incident.nodes for change in restarts):
         ending = Ending.RESTARTED
     return replace(incident, until_ns=back_ns, back_ns=None, ending=ending)

@@ -108,7 +108,7 @@ class IncidentStory:
         sections = {
             "Impact on writes": [_joined(*self.impact)],
             "Timeline": [f"{time_text(at_ns, self.zone)} {_joined(what, more)}" for at_ns, what, more in self.marks],
-            "Evidence": [f"{_joined(one.what, one.more)}\n    {one.citation}".rstrip() for one in self.evidence],
+            "Evidence": [f"{_joined(line.what, line.more)}\n    {line.citation}".rstrip() for line in self.evidence],
             "What to do": [
                 f"{_joined(step.what, step.why)}\n    {step.command or step.link}".rstrip() for step in self.steps
             ],
@@ -129,11 +129,15 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
     state:    the present one, or any other that knows the addresses of the members
     last_ns:  if its end was not recorded: when it was last found, as in `IncidentRow`
     """
-    lasting = next((one for one in state.open_incidents if one.key == incident.key), None)
+    lasting = next(
+        (other_incident for other_incident in state.open_incidents if other_incident.key == incident.key), None
+    )
     incident = lasting if lasting is not None and incident.until_ns is None else incident
     if incident is not lasting and (outage := incident.outage) is not None and outage.ended_ns is None:
         # No event says that an outage goes on, but the graphs show it.
-        same = (one.lasted_ns for one in state.outages[-100:] if one.began_ns == outage.began_ns)
+        same = (
+            other_outage.lasted_ns for other_outage in state.outages[-100:] if other_outage.began_ns == outage.began_ns
+        )
         incident = replace(incident, outage=replace(outage, lasted_ns=max([outage.lasted_ns, *same])))
     since_ns, over_ns = incident.since_ns, incident.over_ns
     is_lasting = incident is lasting and over_ns is None
@@ -205,7 +209,7 @@ def _duration(incident: Incident, until_ns: int, *, is_lasting: bool) -> str:
 
 def _is_hindsight(incident: Incident) -> bool:
     """Return whether it was noticed only when it was over, like a quick restart. It began at some time in its span."""
-    kinds = {one.kind for one in incident.clues if one.cause in (incident.cause, LOST_CLUE)}
+    kinds = {clue.kind for clue in incident.clues if clue.cause in (incident.cause, LOST_CLUE)}
     return (
         kinds == {f"{incident.cause}:note"} and bool(incident.nodes) and not (incident.is_planned or incident.is_logged)
     )
@@ -248,7 +252,7 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
             return f"{why}. The leader was among them, and the others elected a new one."
         return why + (". The" if "," in why else ", and the") + " other members elected a new leader."
     # The votes are those of the cluster, so they say something only about an incident whose members are lost.
-    is_loss = not (rule.disturbs or rule.is_planned) and any(one.kind == LOST_CLUE for one in incident.clues)
+    is_loss = not (rule.disturbs or rule.is_planned) and any(clue.kind == LOST_CLUE for clue in incident.clues)
     if votes is not None and is_loss and rule.ends:
         if not has_quorum and (outage is None or outage.is_proved):
             left = f"{votes.left} of {plural(votes.voters, 'vote')}"
@@ -263,7 +267,7 @@ def _impact(incident: Incident, length_ns: int, *, is_lasting: bool) -> Statemen
     outage, votes, parts = incident.outage, incident.votes, []
     is_complete = is_lasting or incident.over_ns is not None  # otherwise it is from an event in the middle
     if incident.slow_s >= NOTICEABLE_S or (incident.slow_s and incident.cause == "slow_writes"):
-        slow_ns = next((one.at_ns for one in incident.clues if one.cause == "slow_writes"), 0)
+        slow_ns = next((clue.at_ns for clue in incident.clues if clue.cause == "slow_writes"), 0)
         slow = "slow or failing" if incident.has_failed_writes else "slow"
         # Only the seconds count in which it was proved, and the proof takes some.
         parts.append((slow_ns, f"{slow} for at least {age_text(min(incident.slow_s * NS, max(NS, length_ns)))}"))
@@ -295,7 +299,7 @@ def _without_interruption(incident: Incident, *, is_lasting: bool, is_complete: 
     if incident.unknown_s >= NOTICEABLE_S:
         what = f"Unknown for {'about' if is_complete else 'at least'} {age_text(incident.unknown_s * NS)}."
         return Statement(what, "Otherwise no interruption was seen.")
-    if incident.new_leader or any(one.kind == ELECTED_CLUE for one in incident.clues):
+    if incident.new_leader or any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         return Statement("No interruption was seen.", "A short pause during the election could have been missed.")
     if not incident.is_begin_seen:
         return Statement("Unknown before it was first seen.", "Writes continued after that.")
@@ -325,11 +329,11 @@ def _later_cause_ns(incident: Incident) -> int | None:
 
     A split brain follows a partition in that way.
     """
-    own_ns = min((one.at_ns for one in incident.clues if one.cause == incident.cause), default=0)
+    own_ns = min((clue.at_ns for clue in incident.clues if clue.cause == incident.cause), default=0)
     if root_cause(incident.cause, incident.clues):
         return max(own_ns, incident.since_ns)
-    losses = (one for one in incident.clues if one.cause in (LOST_CLUE, "stopped") and one.cause != incident.cause)
-    is_later = any(max(one.at_ns, incident.since_ns) < own_ns - _LATER_NS for one in losses)
+    losses = (clue for clue in incident.clues if clue.cause in (LOST_CLUE, "stopped") and clue.cause != incident.cause)
+    is_later = any(max(clue.at_ns, incident.since_ns) < own_ns - _LATER_NS for clue in losses)
     return own_ns if is_later and RULES[incident.cause].rank < RULES["crash_loop"].rank else None
 
 
@@ -356,18 +360,22 @@ def _marks(incident: Incident, rule: Rule, later_ns: int | None, state: ClusterS
         [mark(over_ns, end)._replace(more=seen if end.startswith("{nodes}") else "")] if rule.ends and over_ns else []
     )
     marks += {
-        one.mark: TimelineMark(max(since_ns, one.at_ns), one.mark, seen if one.kind == ELECTED_CLUE else "")
-        for one in incident.clues
-        if one.mark
+        clue.mark: TimelineMark(max(since_ns, clue.at_ns), clue.mark, seen if clue.kind == ELECTED_CLUE else "")
+        for clue in incident.clues
+        if clue.mark
     }.values()
     if outage is not None and outage.shortest_ns:
         where = "by this time" if outage.is_proved else "on the observed members, by this time"
         again = "Some writes were applied again" if incident.has_failed_writes else "Writes were possible again"
         again = "There was a leader again" if incident.is_logged and outage.is_leaderless else again
         for at_ns, what in ((outage.began_ns[1], "Writes stopped"), (outage.ended_ns, again)):
-            if at_ns and at_ns >= since_ns and all(abs(one.at_ns - at_ns) > NOTICEABLE_S * NS for one in marks + last):
+            if (
+                at_ns
+                and at_ns >= since_ns
+                and all(abs(mark.at_ns - at_ns) > NOTICEABLE_S * NS for mark in marks + last)
+            ):
                 marks.append(TimelineMark(at_ns, what, where))
-    return tuple(sorted([*marks[: MAX_MARKS - 1], *last], key=lambda one: one.at_ns))
+    return tuple(sorted([*marks[: MAX_MARKS - 1], *last], key=lambda mark: mark.at_ns))
 
 
 def _begins_with_last_report(incident: Incident, rule: Rule, state: ClusterState) -> bool:
@@ -375,8 +383,10 @@ def _begins_with_last_report(incident: Incident, rule: Rule, state: ClusterState
 
     A gateway reports a loss later, a member that is cut off goes on reporting, and an effect can be seen first.
     """
-    is_direct = not incident.is_logged and any(one.capabilities.is_own_process for one in state.observers.values())
-    own_ns = (one.at_ns for one in incident.clues if one.kind in (incident.cause, LOST_CLUE))
+    is_direct = not incident.is_logged and any(
+        observer.capabilities.is_own_process for observer in state.observers.values()
+    )
+    own_ns = (clue.at_ns for clue in incident.clues if clue.kind in (incident.cause, LOST_CLUE))
     return is_direct and not rule.is_about_network and incident.since_ns <= min(own_ns, default=0)
 
 
@@ -385,7 +395,7 @@ def _has_other_symptoms(incident: Incident) -> bool:
     rule = RULES.get(incident.cause)
     if rule is None or not rule.disturbs:
         return False
-    seen = {one.cause for one in incident.clues if one.cause in RULES} - {rule.name, "slow_writes"}
+    seen = {clue.cause for clue in incident.clues if clue.cause in RULES} - {rule.name, "slow_writes"}
     return any(rule.is_about_network or RULES[cause].disturbs for cause in seen)
 
 
@@ -410,27 +420,27 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
         if clue.cause == "stopped" and incident.cause in ("frozen", "partitioned"):
             return False  # that turned out to be wrong
         if clue.kind == LOST_CLUE and any(
-            (one.kind, one.node) == ("stopped:reported", clue.node) for one in incident.clues
+            (other_clue.kind, other_clue.node) == ("stopped:reported", clue.node) for other_clue in incident.clues
         ):
             return False  # both quote the same report
         if clue.kind == KEPT_RUNNING_CLUE:
-            return len(incident.nodes) == 1 and not any(one.kind.endswith(":note") for one in incident.clues)
+            return len(incident.nodes) == 1 and not any(clue.kind.endswith(":note") for clue in incident.clues)
         is_effect = clue.cause in RULES and RULES[clue.cause].scope is Scope.EFFECT
         return clue.kind == ELECTED_CLUE or (
             not is_effect and (not incident.nodes or clue.node in ("", *incident.nodes))
         )
 
     alike: dict[str, list[Clue]] = {}
-    for clue in sorted((one for one in incident.clues if one.text and is_shown(one)), key=order):
+    for clue in sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order):
         alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
     lines: list[EvidenceLine] = []
     for first, *others in alike.values():
         what, stop, more = in_past_tense(first.text, (*incident.nodes, *state.members)).partition(". ")
-        if names := sorted({one.node for one in others} - {first.node, ""}):
+        if names := sorted({clue.node for clue in others} - {first.node, ""}):
             more = f"{more} The same applies to {members_text(names)}.".lstrip()
         quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
         line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message, quote)
-        if not (line.quote and any(one.source == line.source for one in lines)):
+        if not (line.quote and any(evidence_line.source == line.source for evidence_line in lines)):
             lines.append(line)
     return tuple(lines[:MAX_EVIDENCE])
 
@@ -447,13 +457,13 @@ def _source(message: Observation | None, state: ClusterState) -> str:
 
 def _graphs(incident: Incident, rule: Rule | None, state: ClusterState) -> tuple[str, ...]:
     """Return the graphs that the clues name, or else those of the rule. The last effect is on the commits."""
-    keys = [one.graph for one in incident.clues if one.graph and one.cause == incident.cause]
+    keys = [clue.graph for clue in incident.clues if clue.graph and clue.cause == incident.cause]
     if rule is not None:
         root = root_cause(rule.name, incident.clues)
         graphs = (*(root.graphs if root else ()), *rule.graphs)
-        declared = [one.key if isinstance(one, Graph) else one for one in graphs]
+        declared = [graph.key if isinstance(graph, Graph) else graph for graph in graphs]
         keys = [key for key in declared if key in keys] or declared
-    if not keys and any(one.kind == ELECTED_CLUE for one in incident.clues):
+    if not keys and any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         keys = ["term"]
     left_out = {_COMMITS, *(_BETWEEN_MEMBERS if len(state.members) == 1 else ())}
     return (*(key for key in keys if key not in left_out), _COMMITS)

@@ -31,7 +31,7 @@ def inferred_from(
     event_type: str, node: str, body: Fact, observation: Observation, evidence: Iterable[Observation]
 ) -> Event:
     """Create an event that follows from all of `evidence`."""
-    distinct = {id(one): one for one in evidence}
+    distinct = {id(observation): observation for observation in evidence}
     in_order = tuple(sorted(distinct.values(), key=_received_ns)) or (observation,)
     after_ns = in_order[-2].received_ns if len(in_order) > 1 else None
     at_ns, observer = observation.received_ns, observation.observer
@@ -109,7 +109,7 @@ def from_report(
         if old.uptime is not new.uptime:
             events += _crash(node, old, new, others, observation)
     if before.is_stale and not after.is_stale and all(twin.is_stale for twin in twins):
-        silent = next((one for one in (before, *twins) if one.is_silent and one.node == node), None)
+        silent = next((observer for observer in (before, *twins) if observer.is_silent and observer.node == node), None)
         if silent is not None:
             last = None if silent.report.status is None else silent.report.status.observation
             body = NodeReach(node, "a status arrived", silent.last_status_ns)
@@ -126,7 +126,10 @@ def _state_change(
     old_role, new_role = old.role.value, new.role.value
     if old_role is new_role or Role.UNKNOWN in {old_role, new_role}:
         return
-    if any(one.role is not None and one.role.value is new_role and one.role.at_ns >= old.role.at_ns for one in others):
+    if any(
+        report.role is not None and report.role.value is new_role and report.role.at_ns >= old.role.at_ns
+        for report in others
+    ):
         return
     body = StateChange(text(old_role).capitalize(), text(new_role).capitalize(), new.present_term or 0)
     event = inferred("state_change", node, body, observation, last)
@@ -141,7 +144,7 @@ def _new_snapshot(
     # The node may have taken the first snapshot that it reports long ago.
     if old.snapshot is None or new.snapshot is None or old.status is None:
         return
-    known = (one.snapshot.value.index or 0 for one in (old, *others) if one.snapshot is not None)
+    known = (report.snapshot.value.index or 0 for report in (old, *others) if report.snapshot is not None)
     if (new.snapshot.value.index or 0) > max(0, *known):
         # The Go gateway repeats the snapshot in every status, so the last status can be the newer evidence.
         last = max(old.snapshot.observation, old.status.observation, key=_received_ns)
@@ -153,7 +156,9 @@ def _changed_metrics(
 ) -> Iterator[Event]:
     if old.metrics is None or new.metrics is None or old.metrics.value == new.metrics.value:
         return
-    last = max((one.metrics for one in (old, *others) if one.metrics is not None), key=lambda known: known.at_ns)
+    last = max(
+        (report.metrics for report in (old, *others) if report.metrics is not None), key=lambda known: known.at_ns
+    )
     if not (last.value.is_complete and new.metrics.value.is_complete):
         return
     metrics = new.metrics.value.metrics
@@ -175,7 +180,7 @@ def _restart(
     restart = None if new.restart is None else new.restart.value
     if restart is None or restart.old_uptime_ns is None or restart.new_uptime_ns is None:
         return
-    if not any(one.restart is not None and one.restart.at_ns > restart.after_ns for one in others):
+    if not any(report.restart is not None and report.restart.at_ns > restart.after_ns for report in others):
         body = NodeRestarted(node, restart.old_uptime_ns, restart.new_uptime_ns)
         last = None if old.started_ns is None else old.started_ns.observation
         yield replace(inferred("node_restarted", node, body, observation, last), after_ns=restart.after_ns)
@@ -187,7 +192,7 @@ def _crash(
     old_crashes, new_crashes = _crashes(old), _crashes(new)
     if old.uptime is None or old_crashes is None or new_crashes is None:
         return
-    if new_crashes > old_crashes and all(_crashes(one) != new_crashes for one in others):
+    if new_crashes > old_crashes and all(_crashes(report) != new_crashes for report in others):
         body = NodeCrashed(node, old_crashes, new_crashes)
         yield inferred("node_crashed", node, body, observation, old.uptime.observation)
 

@@ -39,8 +39,8 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
             headline="Status is turned off", detail="Health is unknown until you turn it on.", members=members
         )
     is_waiting = state.now_ns - resumed_ns <= STALE_AFTER_NS and any(
-        one.phase in RECEIVING and one.report.stopped is None and (one.last_status_ns or 0) < resumed_ns
-        for one in state.observers.values()
+        observer.phase in RECEIVING and observer.report.stopped is None and (observer.last_status_ns or 0) < resumed_ns
+        for observer in state.observers.values()
     )
     return ClusterHealth(members=members) if is_waiting else None
 

@@ -26,4 +26,6 @@ GRAPHS: Final[Mapping[str, Graph]] = {
 
 def root_cause(cause: str, clues: Iterable[Clue]) -> Rule | None:
     """Return the rule of a clue that can have brought about this cause."""
-    return next((RULES[one.cause] for one in clues if one.cause in RULES and cause in RULES[one.cause].leads_to), None)
+    return next(
+        (RULES[clue.cause] for clue in clues if clue.cause in RULES and cause in RULES[clue.cause].leads_to), None
+    )

@@ -63,15 +63,17 @@ def _merged(incident: Incident, found: Iterable[Clue], now_ns: int) -> tuple[Clu
 
 def _election(incident: Incident, facts: Facts) -> Iterator[Clue]:
     """Yield the first election since the incident began, if the incident has a part in it."""
-    is_related = incident.new_leader or incident.outage or any(one.cause == "leader_change" for one in incident.clues)
-    if not is_related or any(one.kind == ELECTED_CLUE for one in incident.clues):
+    is_related = incident.new_leader or incident.outage or any(clue.cause == "leader_change" for clue in incident.clues)
+    if not is_related or any(clue.kind == ELECTED_CLUE for clue in incident.clues):
         return
     for span in facts.state.leaderships[-20:]:
         if (span.elected_ns or 0) >= incident.since_ns and incident.new_leader in (None, span.leader):
             observer = facts.evidence.valid.get(span.leader)
             role = observer.report.role if observer and observer.report.has_role(Role.LEADER) else None
             term = "" if span.term is None else f" in term {span.term}"
-            led = [one.leader for one in facts.state.leaderships[-20:] if one.since_ns < span.since_ns]
+            led = [
+                leadership.leader for leadership in facts.state.leaderships[-20:] if leadership.since_ns < span.since_ns
+            ]
             what = "was re-elected" if led[-1:] == [span.leader] else "became leader"
             if role is None and incident.outage is not None and not incident.outage.is_proved:
                 what = "was first seen as leader"  # the others can have elected it long before

@@ -36,5 +36,9 @@ class Facts:
 
     def incident(self, node: str = "", cause: str = "") -> Incident | None:
         """Return an open incident of this member and cause. A threshold can be lower then, so that it does not flap."""
-        found = (one for one in self.state.open_incidents if cause in ("", one.cause) and node in ("", *one.nodes))
+        found = (
+            incident
+            for incident in self.state.open_incidents
+            if cause in ("", incident.cause) and node in ("", *incident.nodes)
+        )
         return next(found, None)

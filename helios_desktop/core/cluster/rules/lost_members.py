@@ -24,14 +24,18 @@ AT_ONCE_NS: Final = 3 * NS
 def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
     """Return the changes of one kind that were seen within that time, oldest first; by default of all members."""
     since_ns = facts.now_ns - within_ns
-    return [one for one in facts.state.changes if one.kind == kind and one.at_ns > since_ns and node in ("", one.node)]
+    return [
+        change
+        for change in facts.state.changes
+        if change.kind == kind and change.at_ns > since_ns and node in ("", change.node)
+    ]
 
 
 def is_awaited(facts: Facts, node: str) -> bool:
     """Return whether a member has never run: its cluster says so, or it was added and has never responded."""
     if node not in facts.members:
         return False
-    added = [one.at_ns for one in facts.state.changes if one.kind == "added" and one.node == node]
+    added = [change.at_ns for change in facts.state.changes if change.kind == "added" and change.node == node]
     if not added or facts.members[node].reachability is not Reachability.UNREACHABLE or node in facts.evidence.valid:
         return not facts.state.members[node].is_started
     spans = (span for span in facts.state.role_spans.get(node, ()) if span.since_ns >= added[-1])
@@ -84,7 +88,7 @@ def with_votes(incident: Incident, state: ClusterState) -> Incident:
     health, votes = state.health, state.health.votes
     if votes is None or (incident.votes is not None and votes.left >= incident.votes.left):
         return incident
-    lost_ns = {node: one.since_ns or state.now_ns for node, one in health.members.items() if one.is_lost}
+    lost_ns = {node: member.since_ns or state.now_ns for node, member in health.members.items() if member.is_lost}
     own_ns = max((lost_ns[node] for node in incident.nodes if node in lost_ns), default=incident.since_ns)
     if incident.nodes and max(lost_ns.values(), default=0) > own_ns + AT_ONCE_NS:
         return incident

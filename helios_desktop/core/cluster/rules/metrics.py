@@ -25,7 +25,11 @@ def measured_members(facts: Facts) -> Iterator[tuple[str, MemberReport]]:
 
 def streak(report: MemberReport, holds: Callable[[Measurement], object]) -> list[Measurement]:
     """Return the last measurements that have counts and all meet a condition, oldest first."""
-    return list(takewhile(lambda one: one.since_ns is not None and holds(one), reversed(report.measurements)))[::-1]
+    return list(
+        takewhile(
+            lambda measurement: measurement.since_ns is not None and holds(measurement), reversed(report.measurements)
+        )
+    )[::-1]
 
 
 def start_ns(measurements: Sequence[Measurement]) -> int:
@@ -43,9 +47,14 @@ def standstill(facts: Facts, report: MemberReport) -> list[Measurement]:
     is_alone = len(facts.members) == 1  # then it never sends any, and syncs only for writes
     return streak(
         report,
-        lambda one: (
-            not (one.syncs or one.sent_bytes or one.is_defragmenting or one.delay_ms >= PROMPT_MS)
-            and (not is_alone or one.pending or one.failed)
+        lambda measurement: (
+            not (
+                measurement.syncs
+                or measurement.sent_bytes
+                or measurement.is_defragmenting
+                or measurement.delay_ms >= PROMPT_MS
+            )
+            and (not is_alone or measurement.pending or measurement.failed)
         ),
     )
 
@@ -58,19 +67,21 @@ def blocked_sending(facts: Facts, node: str, report: MemberReport) -> list[Measu
     missing = [facts.evidence.missing_links(peer) for peer, _report in measured_members(facts) if peer != node]
     if report.measurements[-1].links is None or min(missing, default=0) <= facts.evidence.missing_links(node):
         return []
-    return streak(report, lambda one: not one.sent_bytes and one.delay_ms < PROMPT_MS)
+    return streak(report, lambda measurement: not measurement.sent_bytes and measurement.delay_ms < PROMPT_MS)
 
 
 def unchanged(report: MemberReport, value: Callable[[MemberStatus], object]) -> list[MemberStatus]:
     """Return the last statuses that have the same value as the very last one, oldest first."""
-    return list(takewhile(lambda one: value(one) == value(report.statuses[-1]), reversed(report.statuses)))[::-1]
+    return list(takewhile(lambda status: value(status) == value(report.statuses[-1]), reversed(report.statuses)))[::-1]
 
 
 def find_alarm(facts: Facts, kind: str) -> Sourced[Alarm] | None:
     """Return an alarm of this kind. A member that is cut off does not learn that one was raised or disarmed."""
-    reports = (one.report for node, one in facts.evidence.valid.items() if facts.evidence.status(node) is not None)
+    reports = (
+        observer.report for node, observer in facts.evidence.valid.items() if facts.evidence.status(node) is not None
+    )
     statuses = [report.status for report in reports if report.status is not None]
-    latest = max(statuses, key=lambda one: (one.value.applied_index or 0, one.at_ns), default=None)
+    latest = max(statuses, key=lambda status: (status.value.applied_index or 0, status.at_ns), default=None)
     if latest is None:
         return None
     return next((Sourced(alarm, latest.observation) for alarm in latest.value.alarms if alarm.kind == kind), None)

@@ -43,10 +43,10 @@ def is_stop_refuted(facts: Facts, incident: Incident) -> bool:
     """
     if incident.cause != "stopped" or incident.back_ns is None:
         return False
-    if any(one.kind == "stopped:note" for one in incident.clues):
+    if any(clue.kind == "stopped:note" for clue in incident.clues):
         return False  # a quick restart is noticed late, so its new process can be older than the incident
     observers = [_has_run_since(facts, node, incident.since_ns) for node in incident.nodes]
-    starts = [None if one is None else one.report.started_ns for one in observers]
+    starts = [None if observer is None else observer.report.started_ns for observer in observers]
     return all(start is not None and start.at_ns >= incident.back_ns - 2 * NS for start in starts)
 
 
@@ -74,7 +74,8 @@ def _replaced(facts: Facts) -> Iterator[tuple[str, str, int, str]]:
     since_ns = old.until_ns or new.elected_ns
     incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
     was_lost = any(
-        new.leader in one.nodes and (one.until_ns or facts.now_ns) > since_ns - SETTLED_NS for one in incidents
+        new.leader in incident.nodes and (incident.until_ns or facts.now_ns) > since_ns - SETTLED_NS
+        for incident in incidents
     )
     if was_lost or new.elected_ns - since_ns > _TAKEOVER_NS:
         return  # it was not replaced: the others were lost, and with them its majority
@@ -93,7 +94,7 @@ def _takeover_cause(
     spans = [span for span in facts.state.role_spans.get(old.leader, ())[-10:] if span.since_ns > old.since_ns]
     if old.term is not None and any(span.role in _DEPOSED and span.term == old.term for span in spans):
         return "partitioned", "stepped down in its own term, as a leader does when it loses its majority"
-    led_ns = max((one.after_ns for one in observer.report.statuses if one.role is Role.LEADER), default=0)
+    led_ns = max((status.after_ns for status in observer.report.statuses if status.role is Role.LEADER), default=0)
     if led_ns > new.since_ns + NS // 2:
         # Without messages, a server that checks its quorum would have stepped down by then.
         cause = "slow_network" if observer.capabilities.is_own_process else "partitioned"

@@ -183,7 +183,7 @@ class Rule:
                 continue
             first = merged.setdefault((found.level, found.is_probable), found)
             if first is not found:
-                times_ns = [one.since_ns for one in (first, found) if one.since_ns is not None]
+                times_ns = [finding.since_ns for finding in (first, found) if finding.since_ns is not None]
                 merged[found.level, found.is_probable] = replace(
                     first,
                     nodes=tuple(sorted({*first.nodes, *found.nodes})),
@@ -195,17 +195,17 @@ class Rule:
 
     def _find_proved(self, facts: Facts) -> Iterator[Finding]:
         """Yield what a source has itself proved, if it has this cause."""
-        for one in facts.evidence.conditions.get(self.name, ()):
+        for condition in facts.evidence.conditions.get(self.name, ()):
             yield Finding(
-                nodes=one.nodes,
-                text=one.text,
-                level=_LEVELS.get(one.severity, Health.HEALTHY),
-                evidence=next(iter(one.evidence), None),
-                since_ns=one.since_ns,
-                is_probable=one.is_probable,
-                detail=one.detail,
-                value=one.value,
-                clues=self._logged_clues(one) if facts.evidence.capabilities.has_hindsight else (),
+                nodes=condition.nodes,
+                text=condition.text,
+                level=_LEVELS.get(condition.severity, Health.HEALTHY),
+                evidence=next(iter(condition.evidence), None),
+                since_ns=condition.since_ns,
+                is_probable=condition.is_probable,
+                detail=condition.detail,
+                value=condition.value,
+                clues=self._logged_clues(condition) if facts.evidence.capabilities.has_hindsight else (),
             )
 
     def _logged_clues(self, proved: ProvedCondition) -> tuple[Clue, ...]:
@@ -217,9 +217,12 @@ class Rule:
         text = "A related line:"
         clues = [
             first,
-            *(replace(first, kind=f"{self.name}:2", node="", text=text, message=one) for one in proved.evidence[1:2]),
+            *(
+                replace(first, kind=f"{self.name}:2", node="", text=text, message=observation)
+                for observation in proved.evidence[1:2]
+            ),
         ]
-        return (*clues, *(Clue(kind=LOST_CLUE, node=one) for one in proved.nodes if proved.is_lost))
+        return (*clues, *(Clue(kind=LOST_CLUE, node=node) for node in proved.nodes if proved.is_lost))
 
     def _with_clues(self, found: Finding) -> Finding:
         if found.clues:

@@ -25,10 +25,10 @@ def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], sp
     if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
         return None
     since_ns = trend[-1].at_ns - span_ns
-    known = [(amount, one) for one in trend if one.at_ns > since_ns and (amount := value(one)) is not None]
+    known = [(amount, usage) for usage in trend if usage.at_ns > since_ns and (amount := value(usage)) is not None]
     parts: list[list[tuple[int, int]]] = [[] for _part in range(_PARTS)]
-    for amount, one in known:
-        parts[min(_PARTS - 1, (one.at_ns - since_ns) * _PARTS // span_ns)].append((amount, one.at_ns))
+    for amount, usage in known:
+        parts[min(_PARTS - 1, (usage.at_ns - since_ns) * _PARTS // span_ns)].append((amount, usage.at_ns))
     if not all(parts):
         return None
     per_ns = min(

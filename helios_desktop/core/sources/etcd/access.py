@@ -45,7 +45,9 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
     )
     if not searches_files or access.ca_file or access.cert_file or "ETCDCTL_ENDPOINTS" in environment:
         return access
-    found = await _running([one for one in map(_installed, DISTRIBUTIONS) if one is not None])
+    found = await _running(
+        [distribution for distribution in map(_installed, DISTRIBUTIONS) if distribution is not None]
+    )
     access = replace(access, addresses=str(_local_address(found.port)))
     if found is _PLAIN:
         return access
@@ -89,10 +91,13 @@ async def _running(installed: Sequence[Distribution]) -> Distribution:
 
     If no member responds, it is the one with the latest certificate.
     """
-    listening = [one for one in installed if _listening_hosts(one.port)]
-    readable = [one for one in listening if not _unreadable(one)]
+    listening = [distribution for distribution in installed if _listening_hosts(distribution.port)]
+    readable = [distribution for distribution in listening if not _unreadable(distribution)]
     causes = await asyncio.gather(
-        *(_handshake(one.port, Tls(one.ca_file, one.cert_file, one.key_file)) for one in readable)
+        *(
+            _handshake(distribution.port, Tls(distribution.ca_file, distribution.cert_file, distribution.key_file))
+            for distribution in readable
+        )
     )
     if Cause.NONE in causes:
         return readable[causes.index(Cause.NONE)]
@@ -100,8 +105,12 @@ async def _running(installed: Sequence[Distribution]) -> Distribution:
         is_plain = await _handshake(DEFAULT_PORT, Tls(skips_verify=True)) not in {Cause.NONE, Cause.TIMEOUT}
         if is_plain:
             return _PLAIN
-    foreign = [one for one, cause in zip(readable, causes, strict=True) if cause is Cause.TLS]
-    return max(listening or installed, key=lambda one: (one not in foreign, _changed_s(one)), default=_PLAIN)
+    foreign = [distribution for distribution, cause in zip(readable, causes, strict=True) if cause is Cause.TLS]
+    return max(
+        listening or installed,
+        key=lambda distribution: (distribution not in foreign, _changed_s(distribution)),
+        default=_PLAIN,
+    )
 
 
 def _changed_s(distribution: Distribution) -> float:
@@ -140,7 +149,10 @@ def _listening_hosts(port: int) -> list[str]:
         for address, its_port in _listening_sockets()
         if its_port == port
     ]
-    return [str(one) for one in sorted(addresses, key=lambda one: (not one.is_loopback, one.version, one.packed))]
+    return [
+        str(address)
+        for address in sorted(addresses, key=lambda address: (not address.is_loopback, address.version, address.packed))
+    ]
 
 
 def _listening_sockets() -> Iterator[tuple[ipaddress.IPv4Address | ipaddress.IPv6Address, int]]:

@@ -51,7 +51,7 @@ def list_of_seen(status: StatusResponse, seen: Iterable[str]) -> str:
     `etcd grpc-proxy` does that, unless it is started with `--advertise-client-url ""`.
     """
     member_ids = sorted({*seen, status.header.member_id, status.leader} - {"0"})[:MAX_MEMBERS]
-    members = [{"ID": one, "name": hexadecimal(one)} for one in member_ids]
+    members = [{"ID": member_id, "name": hexadecimal(member_id)} for member_id in member_ids]
     return msgspec.json.encode({"header": status.header, "is_partial": True, "members": members}).decode()
 
 
@@ -62,7 +62,9 @@ async def sample_members(client: EtcdClient) -> set[str]:
         await client.close()
         calls = (client.read(Call.STATUS, STATUS_TIMEOUT_S / _SAMPLES) for _ in range(_SAMPLES))
         found |= {
-            sender_of(one) for one in await asyncio.gather(*calls, return_exceptions=True) if isinstance(one, str)
+            sender_of(result)
+            for result in await asyncio.gather(*calls, return_exceptions=True)
+            if isinstance(result, str)
         }
     return found - {""}
 
@@ -85,7 +87,7 @@ async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str
             done, running = await asyncio.wait(
                 {*running, calls[-1]}, timeout=_PATIENCE_S, return_when=asyncio.FIRST_COMPLETED
             )
-            for text, took_s in (one.result() for one in done):
+            for text, took_s in (task.result() for task in done):
                 senders.append(sender_of(text))
                 if senders[-1] in {member_id, ""}:
                     return text, took_s
@@ -98,8 +100,8 @@ async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str
         # It is the front that does not run.
         raise CallError(Failure(Cause.UNREACHABLE, error.failure.detail)) from None
     finally:
-        for one in calls:
-            one.cancel()
+        for task in calls:
+            task.cancel()
         await asyncio.gather(*calls, return_exceptions=True)
     await client.close()
     raise CallError(Failure(Cause.UNREACHABLE, "no response through the load balancer or proxy"))

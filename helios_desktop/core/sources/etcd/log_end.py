@@ -36,7 +36,9 @@ class LogEnd(Struct, frozen=True, gc=False, omit_defaults=True):
 
 def log_end_of(files: Iterable[LogFile], now_ns: int, name: str) -> LogEnd:
     """Return what matters of the logs of a machine. `name` is that of the member, "" if it is unknown."""
-    failure, process = last_failure(sorted((line for one in files for line in one.lines), key=lambda one: one.at_ns))
+    failure, process = last_failure(
+        sorted((line for file in files for line in file.lines), key=lambda line: line.at_ns)
+    )
     if failure is None:
         return LogEnd()
     kept = list(failure.lines)
@@ -44,7 +46,7 @@ def log_end_of(files: Iterable[LogFile], now_ns: int, name: str) -> LogEnd:
         kept.append(replace(process[0], fields={"name": process[0].fields.get("name", "")}))
     if name and _name_in(kept) not in {"", scrubbed(name)}:
         return LogEnd()  # another member runs on the same machine, or the address is that of a tunnel
-    lines = tuple(replace(line, number=0) for line in sorted(kept, key=lambda one: (one.at_ns, one.msg != STARTING)))
+    lines = tuple(replace(line, number=0) for line in sorted(kept, key=lambda line: (line.at_ns, line.msg != STARTING)))
     return LogEnd(lines, max(0, (now_ns - process[-1].at_ns) // NS))
 
 

@@ -78,22 +78,30 @@ class MemberFinder:
         if listed.members != self._listed:
             self._listed, self._candidates = listed.members, self._find_candidates(listed)
         candidates = self._candidates
-        self._confirmed = {one: at for one, at in self._confirmed.items() if at in candidates.get(one, ())}
+        self._confirmed = {
+            member_id: at for member_id, at in self._confirmed.items() if at in candidates.get(member_id, ())
+        }
         if self._route.keeps_streams:
-            return {one: addresses[0] for one, addresses in candidates.items()}  # a try would be a login
+            return {candidate: addresses[0] for candidate, addresses in candidates.items()}  # a try would be a login
         if self._endpoint.address in candidates.get(own_id, ()):
             self._confirmed[own_id] = self._endpoint.address
         if candidates != self._tried or time.monotonic() >= self._retry_s:
             self._tried, self._retry_s = candidates, time.monotonic() + RETRY_S
             if own_id not in self._confirmed:
                 await self._confirm(own_id, candidates.get(own_id, ()))
-            has_doubt = {one: at for one, at in candidates.items() if len(at) > 1 or not self._confirmed}
-            await asyncio.gather(*(self._confirm(one, has_doubt[one]) for one in has_doubt.keys() - {own_id}))
+            has_doubt = {candidate: at for candidate, at in candidates.items() if len(at) > 1 or not self._confirmed}
+            await asyncio.gather(
+                *(self._confirm(member_id, has_doubt[member_id]) for member_id in has_doubt.keys() - {own_id})
+            )
             if is_front and not self._confirmed:
                 await self._sample_front(listed)
         if self._confirmed:
-            return {one: self._confirmed.get(one, addresses[0]) for one, addresses in candidates.items()}
-        return {one: through_front(self._endpoint.address, one) for one in self.seen} if is_front else {}
+            return {
+                candidate: self._confirmed.get(candidate, addresses[0]) for candidate, addresses in candidates.items()
+            }
+        return (
+            {member_id: through_front(self._endpoint.address, member_id) for member_id in self.seen} if is_front else {}
+        )
 
     def _find_candidates(self, listed: MemberList) -> Mapping[str, Sequence[Address]]:
         """Return the addresses that can lead to each member, the most likely first."""

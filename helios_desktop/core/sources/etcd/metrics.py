@@ -85,7 +85,7 @@ _ROUND_TRIPS: Final = "etcd_network_peer_round_trip_time_seconds_count"
 _ROUND_TRIP_SECONDS: Final = "etcd_network_peer_round_trip_time_seconds_sum"
 _STARTED: Final = "process_start_time_seconds"
 _PLAIN_GAUGES: Final = (PENDING, SIZE, USED, QUOTA, DEFRAGMENTING, RECEIVING_SNAPSHOT, _STARTED)
-GAUGES: Final = (*_PLAIN_GAUGES, *(name for name, one in FIELDS.items() if one.is_gauge))
+GAUGES: Final = (*_PLAIN_GAUGES, *(name for name, field in FIELDS.items() if field.is_gauge))
 _NAMES: Final = (
     *_PLAIN_GAUGES,
     SYNCS,

@@ -77,7 +77,7 @@ class _Machine:
 
 async def read_past(endpoints: Sequence[Endpoint], since_ns: int, on_progress: OnProgress) -> FileContents:
     """See `MemberSource.read_past`."""
-    if not any(one.address.is_ssh or has_log_here(one.address) for one in endpoints):
+    if not any(endpoint.address.is_ssh or has_log_here(endpoint.address) for endpoint in endpoints):
         raise FilesError(NO_PAST)
     done = 0
 
@@ -118,7 +118,7 @@ async def _find_machines(
         if member.id not in responding
         for address in first.route.addresses_of(member)[:1]
     ]
-    await asyncio.gather(*(one.ask() for one in others if one.endpoint.address.is_ssh))
+    await asyncio.gather(*(machine.ask() for machine in others if machine.endpoint.address.is_ssh))
     return [*responding.values(), *others] if first.listed.members else named, first.listed
 
 

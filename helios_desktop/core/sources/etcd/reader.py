@@ -143,8 +143,8 @@ def _read_member_list(
     if not _is_before_start(listed, listed.header.member_id):
         memory, report = _identified(memory, report, listed.header)
     members = tuple(
-        ListedMember(one.node_id, one.address, hexadecimal(one.id), one.is_learner, one.is_started)
-        for one in sorted(listed.members, key=lambda one: one.node_id)
+        ListedMember(member.node_id, member.address, hexadecimal(member.id), member.is_learner, member.is_started)
+        for member in sorted(listed.members, key=lambda member: member.node_id)
     )
     if report.hides_members is not listed.is_partial:
         report = replace(report, hides_members=listed.is_partial)
@@ -155,8 +155,10 @@ def _read_member_list(
 
 def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) -> EtcdMemory | None:
     """Return the one with the latest member list of the cluster that sent `header`."""
-    found = [one for one in memories if one.listed.members and one.listed.header.cluster_id == header.cluster_id]
-    return max(found, key=lambda one: one.listed_ns, default=None)
+    found = [
+        memory for memory in memories if memory.listed.members and memory.listed.header.cluster_id == header.cluster_id
+    ]
+    return max(found, key=lambda memory: memory.listed_ns, default=None)
 
 
 def _is_before_start(listed: MemberList, member_id: str) -> bool:
@@ -247,13 +249,13 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
     linked_ns = report.measurements[-1].linked_ns if report.measurements else None
-    if links is not None and links >= sum(one.is_started for one in memory.listed.members) - 1:
+    if links is not None and links >= sum(member.is_started for member in memory.listed.members) - 1:
         linked_ns = at_ns
     syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
     round_trips = metrics.round_trips_ms(scrape)
     names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
     if round_trips:
-        known = {peer: one for peer, one in report.round_trips.items() if peer in names}
+        known = {peer: trip for peer, trip in report.round_trips.items() if peer in names}
         known |= {
             peer: next_round_trip(known.get(peer), round_trips[peer], observation)
             for peer in names
@@ -299,7 +301,7 @@ def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation)
             new_uptime_ns=None if started_ns is None else at_ns - started_ns,
         )
         # The metrics show a restart only after the new process has sent its first statuses.
-        own = tuple(one for one in report.statuses if one.after_ns > (started_ns or at_ns) + NS)
+        own = tuple(status for status in report.statuses if status.after_ns > (started_ns or at_ns) + NS)
         report = replace(report, statuses=own, measurements=(), data_hashes=(), started_ns=None, uptime=None)
         report = replace(report, round_trips={}, restart=Sourced(restart, observation))
     elif known is not None and started_ns is not None and abs(known.value - started_ns) <= _UPTIME_TOLERANCE_NS:
@@ -313,7 +315,7 @@ def _with_uptime(report: MemberReport, scrape: Scrape, observation: Observation)
 def _with_contacts(memory: EtcdMemory, scrape: Scrape, since_ns: int, at_ns: int) -> EtcdMemory:
     received = scrape.by_member(metrics.RECEIVED)
     no_contact = Contact(quiet_ns=max(since_ns, memory.listed_ns))
-    peers = [one.id for one in memory.listed.members if one.id != memory.member_id]
+    peers = [member.id for member in memory.listed.members if member.id != memory.member_id]
     contacts = {peer: memory.contacts.get(peer, no_contact) for peer in peers}
     contacts |= {peer: Contact(since_ns, at_ns) for peer in peers if received.get(hexadecimal(peer))}
     return replace(memory, contacts=contacts)

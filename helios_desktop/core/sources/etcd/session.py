@@ -417,7 +417,9 @@ class EtcdSession:
             found = await link.finder.find(self._members, own_id, is_front=self._is_behind_front)
             names = self._members.names()
             if found and self._phase is Phase.LIVE:
-                self._on_members({names.get(one) or hexadecimal(one): address for one, address in found.items()})
+                self._on_members(
+                    {names.get(member_id) or hexadecimal(member_id): address for member_id, address in found.items()}
+                )
             if self._is_behind_front and (own_address := link.finder.confirmed(own_id)) is not None:
                 self._endpoint, self._is_behind_front = replace(self._endpoint, address=own_address), False
                 return

@@ -72,13 +72,18 @@ def _history(cluster: ClusterLogs) -> LogHistory:
     stops = Stops(past)
     successions = find_successions(past, stops)
     steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
-    outages = [one.outage for one in successions if one.outage is not None]
+    outages = [succession.outage for succession in successions if succession.outage is not None]
     outages += find_interruptions(past, stops, successions, leader_pauses(past))
     outages.sort(key=lambda outage: outage.began_ns)
     faults = _faults(past, stops, successions, outages)
     if vague := _merged_times(cluster):
-        faults = [replace(one, is_probable=True) if vague[0] <= one.since_ns <= vague[1] else one for one in faults]
-        outages = [replace(one, is_proved=False) if vague[0] <= one.began_ns[1] <= vague[1] else one for one in outages]
+        faults = [
+            replace(fault, is_probable=True) if vague[0] <= fault.since_ns <= vague[1] else fault for fault in faults
+        ]
+        outages = [
+            replace(outage, is_proved=False) if vague[0] <= outage.began_ns[1] <= vague[1] else outage
+            for outage in outages
+        ]
         cluster.remarks.append(
             "There are too many elections or restarts to keep each one, so causes and outages are uncertain. "
             "Open a shorter part of the logs for all details."
@@ -104,7 +109,9 @@ def _history(cluster: ClusterLogs) -> LogHistory:
 def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
     """Yield the faults that are not just what another one looks like."""
     frozen = FaultTimes(fault for fault in faults if fault.cause == "frozen")
-    failing = FaultTimes(one for one in faults if one.is_lost and one.cause not in {"stopped", "frozen", *_CUT_OFF})
+    failing = FaultTimes(
+        fault for fault in faults if fault.is_lost and fault.cause not in {"stopped", "frozen", *_CUT_OFF}
+    )
     for fault in faults:
         since_ns, until_ns = fault.since_ns, fault.until_ns
         if fault.cause in SLOWNESS:
@@ -125,9 +132,9 @@ def _merged_times(cluster: ClusterLogs) -> Span | None:
     """Return the time in which a line stands for several changes of a member, as in a very long log."""
     entries = (entry for log in cluster.logs.values() for entry in log.entries)
     lines = [
-        one.line
-        for one in entries
-        if one.line.count > 1 and one.says in {Says.START, Says.LEADER, Says.ELECTED, Says.LOST}
+        entry.line
+        for entry in entries
+        if entry.line.count > 1 and entry.says in {Says.START, Says.LEADER, Says.ELECTED, Says.LOST}
     ]
     return (min(line.first_ns for line in lines), max(line.last_ns for line in lines)) if lines else None
 
@@ -156,7 +163,9 @@ def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
     for member, name in cluster.names.items():
         ids.setdefault(name, []).append(member)
     for name, members in sorted(ids.items()):
-        logs = sorted((cluster.logs[one] for one in members if one in cluster.logs), key=lambda log: log.covered)
+        logs = sorted(
+            (cluster.logs[member] for member in members if member in cluster.logs), key=lambda log: log.covered
+        )
         last = logs[-1] if logs else MemberLog(members[-1], name, "", [], [], [])
         covered = merge_spans((span for log in logs for span in log.covered), 0)
         yield LoggedMember(name, as_id(last.member_id), last.host, tuple(covered), last.offset_ns)
@@ -168,7 +177,7 @@ def _steps(past: ClusterPast, stops: Stops, timeline: Timeline) -> Iterator[Raft
     for run in timeline.runs:
         changes = [(entry.at_ns, entry, None, "") for entry, _config in run.changes]
         term, leader = None, ""
-        for at_ns, entry, new_term, new_leader in sorted([*run.states, *changes], key=lambda one: one[0]):
+        for at_ns, entry, new_term, new_leader in sorted([*run.states, *changes], key=lambda item: item[0]):
             if new_term is not None:
                 term, leader = new_term, new_leader
             if term is not None:
@@ -202,7 +211,7 @@ def _step(
         term=term,
         leader=past.name(leader) if leader else None,
         line=entry.line,
-        members=tuple(sorted({past.name(one) for one in config.members})),
-        learners=tuple(sorted({past.name(one) for one in config.learners})),
+        members=tuple(sorted({past.name(member) for member in config.members})),
+        learners=tuple(sorted({past.name(learner) for learner in config.learners})),
         version=run.version,
     )

@@ -23,7 +23,7 @@ _MAX_FILE_REMARKS: Final = 5
 def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
     """Return the cluster about which the logs say most. Raises `FilesError`."""
     files = read_files(paths, on_progress)
-    histories = [one for one in read_history(files) if any(member.covered for member in one.members)]
+    histories = [history for history in read_history(files) if any(member.covered for member in history.members)]
     if not histories:
         raise FilesError(
             "These logs do not show any member of a cluster: they have no line about a start, an election or a fault. "
@@ -46,10 +46,12 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
 
 def contents_since(files: Sequence[LogFile], known: Mapping[str, str], since_ns: int) -> FileContents:
     """Return the past of a running cluster, as `MemberSource.read_past` does. For `known`, see `read_history`."""
-    histories = [one for one in read_history(files, known) if any(member.covered for member in one.members)]
+    histories = [history for history in read_history(files, known) if any(member.covered for member in history.members)]
     if not histories:
         return FileContents("", (), ("Nothing is known about the time before the connection.",))
-    history = max(histories, key=lambda one: max(member.covered[-1][1] for member in one.members if member.covered))
+    history = max(
+        histories, key=lambda history: max(member.covered[-1][1] for member in history.members if member.covered)
+    )
     observations = _until_now(observations_of(_since(history, since_ns)), since_ns, time.time_ns())
     return FileContents("", observations, (*_file_remarks(files), *history.remarks))
 
@@ -61,11 +63,12 @@ def _since(history: LogHistory, since_ns: int) -> LogHistory:
     return replace(
         history,
         members=tuple(
-            replace(one, covered=tuple(span for span in one.covered if span[1] > since_ns)) for one in history.members
+            replace(member, covered=tuple(span for span in member.covered if span[1] > since_ns))
+            for member in history.members
         ),
         steps=(*sorted(states.values(), key=lambda step: -(step.term or 0)), *later),
-        faults=tuple(one for one in history.faults if one.until_ns is None or one.until_ns > since_ns),
-        outages=tuple(one for one in history.outages if one.ended_ns is None or one.ended_ns[1] > since_ns),
+        faults=tuple(fault for fault in history.faults if fault.until_ns is None or fault.until_ns > since_ns),
+        outages=tuple(outage for outage in history.outages if outage.ended_ns is None or outage.ended_ns[1] > since_ns),
     )
 
 

@@ -59,7 +59,7 @@ def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observati
     logged = [member for member in history.members if member.covered]
     if not logged:
         return
-    first_ns, last_ns = min(one.covered[0][0] for one in logged), max(one.covered[-1][1] for one in logged)
+    first_ns, last_ns = min(member.covered[0][0] for member in logged), max(member.covered[-1][1] for member in logged)
     writers = _Writers(history, logged[0].name)
     changes = [*_state_changes(history, last_ns), *_condition_changes(history, writers)]
     changes.sort(key=lambda change: (change.at_ns, change.order))
@@ -71,7 +71,7 @@ def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observati
         yield _observation(member.name, first_ns, None, opening)
     at_ns = None
     for at_ns, together in groupby(changes, key=lambda change: change.at_ns):
-        yield from (_observation(one.member, at_ns, one.line, one.conclusion) for one in together)
+        yield from (_observation(change.member, at_ns, change.line, change.conclusion) for change in together)
         yield tick(at_ns)
     if at_ns is None or at_ns < last_ns:
         yield tick(last_ns)
@@ -155,7 +155,7 @@ def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Chan
             cause=fault.cause,
             nodes=tuple(map(safe_name, fault.members)),
             text=fault.text,
-            evidence=tuple(writers.evidence(one, fault.members) for one in fault.lines),
+            evidence=tuple(writers.evidence(line, fault.members) for line in fault.lines),
             since_ns=fault.since_ns if fault.is_begin_seen else None,
             is_probable=fault.is_probable,
             severity=_severity(fault, outage),

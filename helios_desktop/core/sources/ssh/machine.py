@@ -353,8 +353,8 @@ class SshMachines:
         key = (replace(address, path=""), peer)
         if key not in self._machines:
             self._machines[key] = SshMachine(self, *key)
-        for one in (user, *self._keepers):
-            self._users[one].add(self._machines[key])
+        for holder in (user, *self._keepers):
+            self._users[holder].add(self._machines[key])
         return self._machines[key]
 
     async def release(self, user: object) -> None:

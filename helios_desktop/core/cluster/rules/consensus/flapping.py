@@ -22,7 +22,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
         return
     before = {span: old for old, span in pairwise(facts.state.leaderships)}
-    successions = [(before[one], one) for one in elections if one in before]
+    successions = [(before[span], span) for span in elections if span in before]
     times_ns = [
         new.since_ns
         for old, new in successions
@@ -39,10 +39,10 @@ def _is_partitioned(facts: Facts, at_ns: int) -> bool:
     """Return whether a partition explains an election: a member without a leader keeps raising the term."""
     incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
     return any(
-        one.cause == "partitioned"
-        and not one.is_probable
-        and one.since_ns <= at_ns <= (one.until_ns or at_ns) + SETTLED_NS
-        for one in incidents
+        incident.cause == "partitioned"
+        and not incident.is_probable
+        and incident.since_ns <= at_ns <= (incident.until_ns or at_ns) + SETTLED_NS
+        for incident in incidents
     )
 
 
@@ -55,14 +55,14 @@ def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool
     if observer is not None and is_down and observer.report.reported_ns < new.since_ns + SETTLED_NS:
         return True
     restarts = changes(facts, "restarted", facts.now_ns - old.since_ns, old.leader)
-    return any(one.after_ns < new.since_ns + SETTLED_NS for one in restarts)
+    return any(change.after_ns < new.since_ns + SETTLED_NS for change in restarts)
 
 
 def _lacked_quorum(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:
     """Return whether the old leader lost its quorum because followers were restarted."""
     restarts = changes(facts, "restarted", facts.now_ns - (old.until_ns or new.since_ns) + SETTLED_NS)
-    restarted = {one.node for one in restarts if one.after_ns < new.since_ns}
-    lost = {node for node, one in facts.members.items() if one.is_lost and (one.since_ns or 0) < new.since_ns}
+    restarted = {change.node for change in restarts if change.after_ns < new.since_ns}
+    lost = {node for node, member in facts.members.items() if member.is_lost and (member.since_ns or 0) < new.since_ns}
     return bool(restarted) and facts.evidence.lacks_quorum_without(len((restarted | lost) & {*facts.evidence.voters}))
 
 

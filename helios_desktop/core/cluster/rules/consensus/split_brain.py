@@ -12,15 +12,21 @@ from helios_desktop.core.model.report import MemberReport, Role
 
 def _find(facts: Facts) -> Iterator[Finding]:
     leaders = {
-        node: one.report for node, one in sorted(facts.evidence.valid.items()) if one.report.has_role(Role.LEADER)
+        node: observer.report
+        for node, observer in sorted(facts.evidence.valid.items())
+        if observer.report.has_role(Role.LEADER)
     }
     for (node, first), (other, second) in combinations(leaders.items(), 2):
-        since_ns = max(known.at_ns for one in (first, second) for known in (one.role, one.term) if known is not None)
+        since_ns = max(
+            known.at_ns for report in (first, second) for known in (report.role, report.term) if known is not None
+        )
         if min(first.reported_ns, second.reported_ns) < since_ns:
             continue  # one of the claims may be over
         if first.present_term is not None and first.present_term == second.present_term:
             text = f"{node} and {other} both claim leadership in term {first.present_term}."
-        elif _voters(first) != _voters(second) and all(_has_majority(facts, one, since_ns) for one in (node, other)):
+        elif _voters(first) != _voters(second) and all(
+            _has_majority(facts, claimant, since_ns) for claimant in (node, other)
+        ):
             text = f"{node} and {other} both lead, each with a majority of its own member list."
         else:
             continue
@@ -28,19 +34,19 @@ def _find(facts: Facts) -> Iterator[Finding]:
             nodes=(node, other),
             text=f"{text} Writes to one of them will be lost.",
             level=Health.CRITICAL,
-            evidence=max((first, second), key=lambda one: one.reported_ns).last_report,
+            evidence=max((first, second), key=lambda report: report.reported_ns).last_report,
             since_ns=since_ns,
         )
 
 
 def _voters(report: MemberReport) -> set[str]:
-    return set() if report.members is None else {one.id for one in report.members.value if not one.is_learner}
+    return set() if report.members is None else {member.id for member in report.members.value if not member.is_learner}
 
 
 def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
     """Return whether a majority of its own list has followed it since then. An old leader that is cut off has none."""
     report, contacts = facts.evidence.valid[leader].report, facts.evidence.contacts(leader)
-    commits = {one.commit_index for one in report.statuses if one.after_ns > since_ns}
+    commits = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
     following = {leader} | {
         node
         for node in _voters(report)
@@ -50,8 +56,8 @@ def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
     }
     following |= {
         node
-        for node, one in contacts.items()
-        if not one.is_lost and (one.contact_ns or 0) > since_ns and facts.evidence.status(node) is None
+        for node, contact in contacts.items()
+        if not contact.is_lost and (contact.contact_ns or 0) > since_ns and facts.evidence.status(node) is None
     }
     return bool(commits) and (len(commits) > 1 or 2 * len(following & _voters(report)) > len(_voters(report)))
 

@@ -13,8 +13,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid.items():
         report = observer.report
         # Before this connection, it may have been another process.
-        statuses = [one for one in report.statuses if one.at_ns >= (observer.opened_ns or 0)]
-        indices = [one.commit_index for one in statuses if one.commit_index is not None]
+        statuses = [status for status in report.statuses if status.at_ns >= (observer.opened_ns or 0)]
+        indices = [status.commit_index for status in statuses if status.commit_index is not None]
         incident = facts.incident(node, "commit_regressed")
         highest = max(0, 0 if incident is None else int(incident.value or 0), *indices)
         # One status can be late, and only a later uptime shows that there was no restart.

@@ -52,7 +52,7 @@ def _by_revisions(facts: Facts) -> Finding | None:
     if not pairs:
         return None
     (node, other), count = next(iter(pairs.items()))
-    (odd, most), (_second, fewer) = Counter(one for pair in pairs for one in pair).most_common(2)
+    (odd, most), (_second, fewer) = Counter(member for pair in pairs for member in pair).most_common(2)
     return Finding(
         nodes=(odd,) if most > fewer else (),
         text=f"{node} has applied the same entries as {other}, but its revision is lower by {count}.",
@@ -73,9 +73,9 @@ def _missing_revisions(report: MemberReport, other: MemberReport) -> list[int]:
 
 def _revisions(report: MemberReport) -> Iterator[tuple[tuple[object, ...], int]]:
     # The two sides of a split brain have different logs, and different leaders.
-    for one in report.statuses:
-        if one.revision is not None and one.leader is not None and one.applied_index and not one.unapplied:
-            yield (one.leader, one.term, one.applied_index), one.revision
+    for status in report.statuses:
+        if status.revision is not None and status.leader is not None and status.applied_index and not status.unapplied:
+            yield (status.leader, status.term, status.applied_index), status.revision
 
 
 def _by_alarm(facts: Facts) -> Finding | None:
@@ -93,10 +93,10 @@ def _by_alarm(facts: Facts) -> Finding | None:
 
 
 def _is_compared(facts: Facts, node: str) -> bool:
-    reports = {one: observer.report for one, observer in facts.evidence.valid.items()}
+    reports = {member: observer.report for member, observer in facts.evidence.valid.items()}
     own = reports.pop(node, None)
     return own is not None and (
-        len(facts.members) == 1 or any(_missing_revisions(own, one) for one in reports.values())
+        len(facts.members) == 1 or any(_missing_revisions(own, report) for report in reports.values())
     )
 
 

@@ -9,9 +9,9 @@ from helios_desktop.core.model.health import Finding, Health
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    confirmed = [one for one in facts.state.data_losses if one.value.is_confirmed]
-    of_cluster = [one for one in confirmed if not one.value.node]
-    for found in of_cluster[-1:] or [one for one in confirmed if one.value.node in facts.members]:
+    confirmed = [loss for loss in facts.state.data_losses if loss.value.is_confirmed]
+    of_cluster = [loss for loss in confirmed if not loss.value.node]
+    for found in of_cluster[-1:] or [loss for loss in confirmed if loss.value.node in facts.members]:
         node = found.value.node
         yield Finding(
             nodes=(node,) if node else (),

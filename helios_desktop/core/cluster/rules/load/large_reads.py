@@ -33,27 +33,37 @@ def _large_reads(measurements: Sequence[Measurement]) -> tuple[list[Measurement]
 
     A response is counted when it is ready, which can be seconds before its bytes are.
     """
-    if sum(one.client_bytes for one in measurements) < _MIN_BYTES:
+    if sum(measurement.client_bytes for measurement in measurements) < _MIN_BYTES:
         return [], 0, 0
-    sizes = (one.put_bytes // one.puts for one in measurements if one.puts and one.put_bytes)
+    sizes = (
+        measurement.put_bytes // measurement.puts
+        for measurement in measurements
+        if measurement.puts and measurement.put_bytes
+    )
     event_bytes = 2 * max(sizes, default=MB) + 100  # an event can also have the previous value of its key
 
-    def read_bytes(one: Measurement) -> int:
-        events = one.watch_events or one.watch_responses
-        return one.client_bytes - events * event_bytes - one.backup_parts * _BACKUP_PART_BYTES
+    def read_bytes(measurement: Measurement) -> int:
+        events = measurement.watch_events or measurement.watch_responses
+        return measurement.client_bytes - events * event_bytes - measurement.backup_parts * _BACKUP_PART_BYTES
 
-    heavy = [one for one in measurements if read_bytes(one) * NS > _HEAVY_PER_S * (one.at_ns - (one.since_ns or 0))]
+    heavy = [
+        measurement
+        for measurement in measurements
+        if read_bytes(measurement) * NS > _HEAVY_PER_S * (measurement.at_ns - (measurement.since_ns or 0))
+    ]
     read = min(sum(map(read_bytes, heavy)), sum(map(read_bytes, measurements)))
-    earlier = [before for before, one in pairwise(measurements) if one in heavy and before not in heavy]
-    reads = sum(one.reads for one in (*earlier, *heavy))
+    earlier = [before for before, measurement in pairwise(measurements) if measurement in heavy and before not in heavy]
+    reads = sum(measurement.reads for measurement in (*earlier, *heavy))
     return (heavy, read, reads) if reads and read >= max(_MIN_BYTES, _LARGE_BYTES * reads) else ([], 0, 0)
 
 
 def _memory(report: MemberReport, since_ns: int) -> tuple[int, int]:
     """Return the memory of the process before that time, and its peak since then; 0 for unknown."""
     first_ns = max(since_ns - _BEFORE_NS, 0 if report.restart is None else report.restart.at_ns)
-    earlier = [one.memory_bytes for one in report.trend if first_ns <= one.at_ns <= since_ns and one.memory_bytes]
-    peak = max(one.memory_bytes or 0 for one in report.measurements if one.at_ns > since_ns)
+    earlier = [
+        usage.memory_bytes for usage in report.trend if first_ns <= usage.at_ns <= since_ns and usage.memory_bytes
+    ]
+    peak = max(measurement.memory_bytes or 0 for measurement in report.measurements if measurement.at_ns > since_ns)
     return min(earlier, default=peak), peak
 
 
@@ -67,7 +77,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         usual, peak = _memory(report, since_ns)
         has_grown = peak - usual >= max(usual, _MIN_MEMORY)
         is_repeated = read >= 3 * used
-        has_slow_disk = any(kind.slow for one in report.measurements[-3:] for kind in one.writes)
+        has_slow_disk = any(kind.slow for measurement in report.measurements[-3:] for kind in measurement.writes)
         is_slow = facts.writes.writes is Writes.SLOW and node in facts.writes.troubled and not has_slow_disk
         is_current = bool(facts.evidence.measurements(node)) and not facts.members[node].is_lost
         if is_current:
@@ -115,7 +125,7 @@ def _sent_to_clients(report: MemberReport) -> float | None:
     # A counter that did not rise is not recorded, so only the gauges that are read with it show that it was read.
     last = report.measurements[-1]
     is_measured = last.memory_bytes is not None or last.keys is not None
-    return per_second(report, lambda one: one.client_bytes) if is_measured else None
+    return per_second(report, lambda measurement: measurement.client_bytes) if is_measured else None
 
 
 RULE = Rule(

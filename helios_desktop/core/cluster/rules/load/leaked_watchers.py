@@ -23,7 +23,7 @@ _LEAKS: Final = {45 * 60 * NS: (1_000, 0.05), 3 * 60 * NS: (5_000, 0.25), 30 * N
 def _before_leak(report: MemberReport, *, is_open: bool) -> Usage | None:
     """Return the sample from which the watchers have risen; None if they have not."""
     for span_ns, (least, share) in _LEAKS.items():
-        rise = steady_rise(report.trend, lambda one: one.watchers, span_ns)
+        rise = steady_rise(report.trend, lambda usage: usage.watchers, span_ns)
         if rise and rise.per_ns * span_ns >= max(least, share * (rise.first.watchers or 0)) / (2 if is_open else 1):
             return rise.first
     first, last = report.trend[0], report.measurements[-1]
@@ -38,9 +38,11 @@ def _added_in_cluster(facts: Facts, since_ns: int) -> int:
     """Return by how many the watchers of all members have risen. One that is down has lost its own."""
     added = 0
     for node, observer in facts.evidence.observers.items():
-        earlier = [one.watchers or 0 for one in observer.report.trend if one.at_ns <= since_ns + NS]
+        earlier = [usage.watchers or 0 for usage in observer.report.trend if usage.at_ns <= since_ns + NS]
         if earlier:
-            added += sum(one.watchers or 0 for one in facts.evidence.measurements(node)[-1:]) - earlier[-1]
+            added += (
+                sum(measurement.watchers or 0 for measurement in facts.evidence.measurements(node)[-1:]) - earlier[-1]
+            )
     return added
 
 

@@ -19,14 +19,17 @@ def _find(facts: Facts) -> Iterator[Finding]:
         report, status = observer.report, facts.evidence.status(node)
         if status is None or not status.unapplied or not report.statuses or covers(facts, standstill(facts, report)):
             continue
-        if any(one.is_defragmenting or one.is_receiving_snapshot for one in facts.evidence.measurements(node)[-2:]):
+        if any(
+            measurement.is_defragmenting or measurement.is_receiving_snapshot
+            for measurement in facts.evidence.measurements(node)[-2:]
+        ):
             continue
-        behind = unchanged(report, lambda one: one.unapplied > 0)
+        behind = unchanged(report, lambda status: status.unapplied > 0)
         incident = facts.incident(node)
         was_overloaded = incident is not None and any(clue.cause == "overload" for clue in incident.clues)
         if was_overloaded and behind[0].applied_index != status.applied_index:
             continue  # it still advances, in long steps
-        stuck = unchanged(report, lambda one: (one.applied_index, one.unapplied > 0))
+        stuck = unchanged(report, lambda status: (status.applied_index, status.unapplied > 0))
         if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= facts.evidence.paced(_STUCK_NS):
             yield Finding(
                 nodes=(node,),

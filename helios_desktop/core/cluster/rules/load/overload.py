@@ -16,16 +16,20 @@ _FAST_SYNC_MS: Final = 50
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
-        synced = [one for one in report.measurements[-3:] if one.sync_ms is not None]
-        if not synced or synced[-1].is_receiving_snapshot or min(one.sync_ms or 0 for one in synced) >= _FAST_SYNC_MS:
+        synced = [measurement for measurement in report.measurements[-3:] if measurement.sync_ms is not None]
+        if (
+            not synced
+            or synced[-1].is_receiving_snapshot
+            or min(measurement.sync_ms or 0 for measurement in synced) >= _FAST_SYNC_MS
+        ):
             continue
-        behind = unchanged(report, lambda one: one.unapplied > 0)
+        behind = unchanged(report, lambda status: status.unapplied > 0)
         # A member that applies nothing at all has another problem, and its first step after that only catches up.
-        steps = len({one.applied_index for one in behind}) - 1
+        steps = len({status.applied_index for status in behind}) - 1
         was_stuck = facts.incident(node, "not_applying") is not None
         if is_behind(facts.evidence, node) and steps > was_stuck:
             is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))
-            waiting = max(one.unapplied for one in behind)
+            waiting = max(status.unapplied for status in behind)
             yield Finding(
                 nodes=(node,),
                 text=f"{node} applies entries too slowly, although its disk is fast: up to {count_text(waiting)} wait.",

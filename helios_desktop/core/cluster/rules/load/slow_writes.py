@@ -14,7 +14,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         nodes = tuple(sorted(facts.writes.troubled))
         text = f"The writes of clients wait or fail on {members_text(nodes)}."
         clues = [Clue(kind="slow_writes", node=nodes[0] if len(nodes) == 1 else "", text=text)]
-        if any(one.failed for node in nodes for one in facts.evidence.measurements(node)[-1:]):
+        if any(measurement.failed for node in nodes for measurement in facts.evidence.measurements(node)[-1:]):
             clues.append(Clue(kind=FAILED_CLUE))
         yield Finding(nodes=nodes, text=text, clues=tuple(clues))
 

@@ -13,7 +13,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     nodes = set(facts.evidence.duplicates)
     if (incident := facts.incident(cause="duplicate_id")) is not None:
         # Both can be followers for a while, which looks like one member with two addresses.
-        claims = Counter(one.node for one in facts.state.observers.values() if one.phase not in NOT_CONNECTED)
+        claims = Counter(
+            observer.node for observer in facts.state.observers.values() if observer.phase not in NOT_CONNECTED
+        )
         nodes.update(node for node in incident.nodes if claims[node] > 1)
     if nodes:
         text = "This is a configuration error. Until it is fixed, the health of the cluster is uncertain."

@@ -21,10 +21,14 @@ def _find(facts: Facts) -> Iterator[Finding]:
     lists = [(node, report.members) for node, report in reports.items() if report.members is not None]
     grace_ns = facts.evidence.paced(_GRACE_NS)
     for (node, first), (other, second) in combinations(lists, 2):
-        disputed = {one.member_id or one.id for one in first.value} ^ {one.member_id or one.id for one in second.value}
+        disputed = {member.member_id or member.id for member in first.value} ^ {
+            member.member_id or member.id for member in second.value
+        }
         since_ns = max(first.at_ns, second.at_ns)
         if disputed and min(reports[node].reported_ns, reports[other].reported_ns) >= since_ns + grace_ns:
-            names = sorted({one.id for one in (*first.value, *second.value) if (one.member_id or one.id) in disputed})
+            names = sorted(
+                {member.id for member in (*first.value, *second.value) if (member.member_id or member.id) in disputed}
+            )
             text = f"{node} and {other} disagree on {members_text(names)}, and so on the quorum."
             yield Finding(text=text, level=Health.HEALTHY, evidence=second.observation, since_ns=since_ns)
             return

@@ -15,17 +15,17 @@ from helios_desktop.core.model.timestamps import NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    waiting = [one for one in changes(facts, "added", PLANNED_NS) if is_awaited(facts, one.node)]
+    waiting = [change for change in changes(facts, "added", PLANNED_NS) if is_awaited(facts, change.node)]
     recent = [*waiting, *changes(facts, "added", CHANGE_PAUSE_NS), *changes(facts, "removed", CHANGE_PAUSE_NS)]
     if not recent:
         return
     incident = facts.incident(cause="membership_change")
-    since_ns = min(one.at_ns for one in recent) if incident is None else incident.since_ns
+    since_ns = min(change.at_ns for change in recent) if incident is None else incident.since_ns
     phrases, marks = [], list[Clue]()
     for kind in ("removed", "added"):
         found = changes(facts, kind, facts.now_ns - since_ns + NS)
-        marks += (_mark(facts, one, number) for number, one in enumerate(found))
-        if names := sorted({one.node for one in found}):
+        marks += (_mark(facts, change, number) for number, change in enumerate(found))
+        if names := sorted({change.node for change in found}):
             are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
             role = " as a learner" if len(names) == 1 else " as learners"
             phrases.append(f"{members_text(names)} {kind}{role * are_learners}")
@@ -34,8 +34,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         text = f"{waiting[0].node} is not participating yet."
     level = Health.DEGRADED if waiting else Health.HEALTHY
     clues = [Clue(kind="membership_change" if waiting else "membership_change:note", text=text), *marks]
-    for node in sorted({one.node for one in recent} & facts.evidence.valid.keys()):
-        if any(one.is_receiving_snapshot for one in facts.evidence.measurements(node)):
+    for node in sorted({change.node for change in recent} & facts.evidence.valid.keys()):
+        if any(measurement.is_receiving_snapshot for measurement in facts.evidence.measurements(node)):
             shown, report = f"{node} gets the data as a snapshot.", facts.evidence.valid[node].report
             clues.append(Clue(kind="membership_change:snapshot", node=node, text=shown, message=report.measured))
     yield Finding(text=text, level=level, since_ns=since_ns, detail=", ".join(phrases), clues=tuple(clues))

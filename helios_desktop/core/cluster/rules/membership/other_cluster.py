@@ -9,7 +9,11 @@ from helios_desktop.core.model.sentences import members_text
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    others = {name: one.other_cluster for name, one in facts.state.observers.items() if one.other_cluster is not None}
+    others = {
+        name: observer.other_cluster
+        for name, observer in facts.state.observers.items()
+        if observer.other_cluster is not None
+    }
     if others:
         names, first = members_text(list(others)), next(iter(others.values()))
         yield Finding(

@@ -43,12 +43,25 @@ def _followers_without_entries(facts: Facts) -> Iterator[Finding]:
         status = facts.evidence.status(node)
         if node == leader or status is None or (status.leader, status.term) != (leader, led.term):
             continue
-        empty = streak(report, lambda one: one.sent_bytes and not one.syncs and not one.is_receiving_snapshot)
+        empty = streak(
+            report,
+            lambda measurement: (
+                measurement.sent_bytes and not measurement.syncs and not measurement.is_receiving_snapshot
+            ),
+        )
         if not covers(facts, empty) or not (do_writes_wait or (led.commit_index or 0) > (status.commit_index or 0)):
             continue
         # The entry must have had time to arrive.
-        within = (one for one in facts.evidence.measurements(leader) if one.at_ns <= empty[-1].at_ns - NS)
-        if synced := [one for one in within if one.syncs and (one.since_ns or 0) >= start_ns(empty) - NS // 2]:
+        within = (
+            measurement
+            for measurement in facts.evidence.measurements(leader)
+            if measurement.at_ns <= empty[-1].at_ns - NS
+        )
+        if synced := [
+            measurement
+            for measurement in within
+            if measurement.syncs and (measurement.since_ns or 0) >= start_ns(empty) - NS // 2
+        ]:
             yield Finding(
                 nodes=(node,),
                 text=f"{node} responds to {leader}, but gets none of its entries.",
@@ -60,8 +73,8 @@ def _followers_without_entries(facts: Facts) -> Iterator[Finding]:
 
 def _gets_entries(facts: Facts, node: str) -> bool:
     """Return whether entries arrive again, and the loss has not just moved to another member."""
-    is_whole = all(takes_part(facts, one) for one in (node, *facts.evidence.valid))
-    return is_whole and any(one.syncs for one in facts.evidence.measurements(node)[-2:])
+    is_whole = all(takes_part(facts, member) for member in (node, *facts.evidence.valid))
+    return is_whole and any(measurement.syncs for measurement in facts.evidence.measurements(node)[-2:])
 
 
 RULE = Rule(

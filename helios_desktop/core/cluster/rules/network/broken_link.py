@@ -27,7 +27,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     yield from found
     back = {node for node, report in measured_members(facts) if _has_link_again(facts, node, report)} if found else ()
     # One link has two ends, and a cut does not move.
-    if len(back) > 1 and len(nodes := sorted({*back, *(one.nodes[0] for one in found)})) > 2:
+    if len(back) > 1 and len(nodes := sorted({*back, *(finding.nodes[0] for finding in found)})) > 2:
         text = "Links fail in turn, for seconds at a time, probably because of packet loss."
         clue = Clue(kind="broken_link:in_turn", text=text, message=found[0].evidence)
         yield replace(found[0], nodes=tuple(nodes), text=text, clues=(clue,))
@@ -35,12 +35,20 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _has_link_again(facts: Facts, node: str, report: MemberReport) -> bool:
     """Return whether the member has lately lost a link and got it back, while all members took part."""
-    peers = sum(one.is_started for one in facts.state.members.values()) - 1
-    recent = [one for one in report.measurements if one.links is not None and facts.now_ns - one.at_ns <= _IN_TURN_NS]
-    lost_ns = [one.at_ns for one, after in pairwise(recent) if (after.links or 0) < peers <= (one.links or 0)]
+    peers = sum(member.is_started for member in facts.state.members.values()) - 1
+    recent = [
+        measurement
+        for measurement in report.measurements
+        if measurement.links is not None and facts.now_ns - measurement.at_ns <= _IN_TURN_NS
+    ]
+    lost_ns = [
+        measurement.at_ns
+        for measurement, after in pairwise(recent)
+        if (after.links or 0) < peers <= (measurement.links or 0)
+    ]
     if not lost_ns or facts.evidence.missing_links(node):
         return False
-    return all(_took_part(facts, one, lost_ns[-1], lost_ns[-1] - _FIRST_LINK_NS) for one in facts.members)
+    return all(_took_part(facts, member, lost_ns[-1], lost_ns[-1] - _FIRST_LINK_NS) for member in facts.members)
 
 
 def _missing_links(facts: Facts) -> Iterator[Finding]:
@@ -49,13 +57,15 @@ def _missing_links(facts: Facts) -> Iterator[Finding]:
         if not missing or since_ns is None or len(report.measurements) < 2:
             continue
         # The link to a member that fails is missing before anything else shows that, so the first count is not enough.
-        before, peers = report.measurements[-2], sum(one.is_started for one in facts.state.members.values()) - 1
+        before, peers = report.measurements[-2], sum(member.is_started for member in facts.state.members.values()) - 1
         if facts.incident(node, "broken_link") is None and (before.links is None or before.links >= peers):
             continue
         linked_ns = report.measurements[-1].linked_ns or 0
         settled_ns = min(since_ns - _FIRST_LINK_NS, max(facts.now_ns - RECONNECT_NS, linked_ns))
-        absent = {one for one in facts.members if not _took_part(facts, one, since_ns, settled_ns)}
-        absent |= {one for one, observer in facts.evidence.valid.items() if observer.report.reported_ns <= before.at_ns}
+        absent = {member for member in facts.members if not _took_part(facts, member, since_ns, settled_ns)}
+        absent |= {
+            member for member, observer in facts.evidence.valid.items() if observer.report.reported_ns <= before.at_ns
+        }
         absent |= awaited_peers(facts, node, report).keys()
         if node not in absent and missing > len(absent):
             text = f"{node} has no connection to {plural(missing - len(absent), 'running member')}."

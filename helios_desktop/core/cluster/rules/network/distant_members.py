@@ -9,7 +9,7 @@ from helios_desktop.core.model.health import Finding, Health
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    causes = {one.cause for one in (*facts.state.open_incidents, *facts.state.recent_incidents)}
+    causes = {incident.cause for incident in (*facts.state.open_incidents, *facts.state.recent_incidents)}
     if "distant_members" not in causes and causes & {"slow_link", "slow_network"}:
         return  # the average still shows a delay that is over
     links = [link for link in find_long_links(facts) if link.is_distance]

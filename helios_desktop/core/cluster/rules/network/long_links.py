@@ -61,13 +61,13 @@ class LongLink(NamedTuple):
 def find_long_links(facts: Facts) -> Iterator[LongLink]:
     """Yield the links between members that take part, if the last two values of both ends are long."""
     if not any(
-        one.value.ms >= _LONG_MS for end in facts.evidence.valid.values() for one in end.report.round_trips.values()
+        trip.value.ms >= _LONG_MS for end in facts.evidence.valid.values() for trip in end.report.round_trips.values()
     ):
         return
-    for node, peer in combinations(sorted(one for one in facts.members if _is_undisturbed(facts, one)), 2):
+    for node, peer in combinations(sorted(member for member in facts.members if _is_undisturbed(facts, member)), 2):
         there, back = _round_trip(facts, node, peer), _round_trip(facts, peer, node)
         if there is not None and back is not None and _is_long(there.value) and _is_long(back.value):
-            lower = min(there, back, key=lambda one: one.value.ms)
+            lower = min(there, back, key=lambda round_trip: round_trip.value.ms)
             usual_ms = min(there.value.usual_ms, back.value.usual_ms)
             yield LongLink((node, peer), lower.value.ms, usual_ms, lower.observation)
 
@@ -89,4 +89,6 @@ def _is_long(found: PeerRoundTrip) -> bool:
 
 def _is_undisturbed(facts: Facts, node: str) -> bool:
     incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
-    return takes_part(facts, node) and not any(node in one.nodes and one.cause in _OTHER_CAUSES for one in incidents)
+    return takes_part(facts, node) and not any(
+        node in incident.nodes and incident.cause in _OTHER_CAUSES for incident in incidents
+    )

@@ -63,7 +63,7 @@ def _is_counted(facts: Facts, node: str) -> bool:
     observer = facts.evidence.observers.get(node)
     if observer is None or not observer.report.measurements:
         return True
-    return any(one.links is not None for one in facts.evidence.measurements(node)[-1:])
+    return any(measurement.links is not None for measurement in facts.evidence.measurements(node)[-1:])
 
 
 RULE = Rule(

@@ -23,7 +23,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     found = find_trouble(evidence, leader, links, lossy_intervals)
     if found is None:
         return
-    percent = round(100 * failed_share([one for peer in found.peers for one in links[peer]]))
+    percent = round(100 * failed_share([interval for peer in found.peers for interval in links[peer]]))
     share = with_unit(max(1, percent), "%")
     text = f"Up to {share} of the requests from {found.leader} to {members_text(found.peers)} fail."
     if found.nodes == (found.leader,):

@@ -19,9 +19,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if len(nodes) < max(2, evidence.quorum) or (wait_s := waiting_s(evidence, nodes)) < slow_wait_s(evidence):
         return
     # A write waits for the disks, for its turn to be applied, and for a round trip.
-    syncs_ms = [one.sync_ms or 0 for node in nodes for one in evidence.measurements(node)[-3:]]
+    syncs_ms = [measurement.sync_ms or 0 for node in nodes for measurement in evidence.measurements(node)[-3:]]
     if max(syncs_ms) < _FAST_SYNC_MS and not any(
-        is_behind(evidence, one) or is_starved(evidence, one) for one in nodes
+        is_behind(evidence, node) or is_starved(evidence, node) for node in nodes
     ):
         wait = latency_text(two_digits(1000 * wait_s))
         text = f"Writes wait for about {wait}, although the disks are fast and nothing waits to be applied."

@@ -20,7 +20,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     found = find_trouble(evidence, leader, find_intervals(evidence, leader, facts.members), slow_intervals)
     if found is None:
         return
-    typical_ms = median(one.slow_ms for one in found.intervals)
+    typical_ms = median(interval.slow_ms for interval in found.intervals)
     took = latency_text(two_digits(typical_ms))
     text = f"Round trips from {found.leader} to {members_text(found.peers)} take about {took}."
     if found.nodes == (found.leader,):
@@ -48,8 +48,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 def _applies_late(facts: Facts, node: str, since_ns: int) -> bool:
     """Return whether entries waited to be applied in its last three statuses, and not in all before `since_ns`."""
     statuses = facts.evidence.valid[node].report.statuses if node in facts.evidence.valid else ()
-    is_new = any(not one.unapplied for one in statuses if one.at_ns <= since_ns)
-    return is_new and len(statuses) > 3 and all(one.unapplied for one in statuses[-3:])
+    is_new = any(not status.unapplied for status in statuses if status.at_ns <= since_ns)
+    return is_new and len(statuses) > 3 and all(status.unapplied for status in statuses[-3:])
 
 
 RULE = Rule(

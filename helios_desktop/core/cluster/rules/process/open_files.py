@@ -57,7 +57,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _counts_files(facts: Facts, node: str) -> bool:
     """A process that cannot open another file cannot count them either."""
-    return any(one.open_files is not None for one in facts.evidence.measurements(node)[-1:])
+    return any(measurement.open_files is not None for measurement in facts.evidence.measurements(node)[-1:])
 
 
 RULE = Rule(

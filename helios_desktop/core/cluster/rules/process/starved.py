@@ -16,7 +16,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # A lack of processor time does not explain lost links.
         if is_starved(facts.evidence, node) and not (facts.members[node].is_lost and facts.evidence.is_cut_off(node)):
             recent = report.measurements[-3:]
-            delay_ms = two_digits(max(one.delay_ms for one in recent))
+            delay_ms = two_digits(max(measurement.delay_ms for measurement in recent))
             yield Finding(
                 nodes=(node,),
                 text=f"{node} responds up to {latency_text(delay_ms)} later than the network explains.",

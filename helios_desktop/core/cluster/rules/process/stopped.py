@@ -23,12 +23,14 @@ from helios_desktop.core.model.observation import RECEIVING, Phase
 def _find(facts: Facts) -> Iterator[Finding]:
     observers = facts.evidence.observers
     voters = [observers.get(node) for node in facts.evidence.voters]
-    if voters and all(one is not None and one.capabilities.is_own_process and one.is_refused for one in voters):
+    if voters and all(
+        observer is not None and observer.capabilities.is_own_process and observer.is_refused for observer in voters
+    ):
         yield Finding(
             nodes=tuple(sorted(facts.evidence.voters)),
             text="All members refuse connections. A firewall that rejects them would look the same.",
             level=Health.CRITICAL,
-            since_ns=max(one.report.reported_ns for one in voters if one is not None) or None,
+            since_ns=max(observer.report.reported_ns for observer in voters if observer is not None) or None,
             is_probable=True,
             clues=(Clue(kind="stopped", text="All members refuse connections."),),  # a restart can end the doubt
         )
@@ -101,7 +103,7 @@ _FIND_KILL: Final = Step(
 
 
 def _variant(incident: Incident) -> Variant:
-    reported = {one.node for one in incident.clues if one.kind == "stopped:reported"}
+    reported = {clue.node for clue in incident.clues if clue.kind == "stopped:reported"}
     if reported and reported >= set(incident.nodes):
         why = "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported"
         return Variant(why, (_START, _READ_LOG), (_READ_LOG,))

@@ -16,7 +16,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 nodes=(node,),
                 text=f"{node} does not respond to clients until its defragmentation is finished.",
                 evidence=report.measured,
-                since_ns=start_ns(streak(report, lambda one: one.is_defragmenting) or [last]),
+                since_ns=start_ns(streak(report, lambda measurement: measurement.is_defragmenting) or [last]),
                 detail="" if last.size_bytes is None else size_text(last.size_bytes),
             )
 

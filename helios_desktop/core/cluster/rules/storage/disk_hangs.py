@@ -46,32 +46,32 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _standstill_in_term(facts: Facts, report: MemberReport) -> list[Measurement]:
     """Return the standstill without the time before the member's last election, in which it waited for a leader."""
-    since_ns = max((one.at_ns for one in (report.term, report.role) if one is not None), default=0)
-    return [one for one in standstill(facts, report) if one.at_ns > since_ns]
+    since_ns = max((reported.at_ns for reported in (report.term, report.role) if reported is not None), default=0)
+    return [measurement for measurement in standstill(facts, report) if measurement.at_ns > since_ns]
 
 
 def _has_work(facts: Facts, node: str, report: MemberReport, still: Sequence[Measurement]) -> bool:
     if not report.statuses:
         # Its status can time out from the start. Only a member that has a leader keeps writes for so long.
-        return report.timed_out is not None and all(one.pending for one in still)
+        return report.timed_out is not None and all(measurement.pending for measurement in still)
     if report.statuses[-1].has_leader is False:
         return False
     if len(facts.members) == 1:
-        since_ns = unchanged(report, lambda one: one.applied_index)[0].at_ns
+        since_ns = unchanged(report, lambda status: status.applied_index)[0].at_ns
         return still[-1].at_ns - since_ns >= facts.evidence.paced(STANDS_NS)
     contacts = facts.evidence.contacts(node).values() if node in facts.evidence.valid else ()
     if report.has_role(Role.LEADER) or any((contact.contact_ns or 0) >= start_ns(still[-1:]) for contact in contacts):
         return True
     # Until its election timeout, a follower keeps its writes for a leader that is gone. That needs no disk.
-    leaders = (one for name, one in measured_members(facts) if name == report.statuses[-1].leader)
-    is_leader_still = any(covers(facts, standstill(facts, one)) for one in leaders)
-    return is_leader_still and any(one.pending or one.failed for one in still)
+    leaders = (member for name, member in measured_members(facts) if name == report.statuses[-1].leader)
+    is_leader_still = any(covers(facts, standstill(facts, report)) for report in leaders)
+    return is_leader_still and any(measurement.pending or measurement.failed for measurement in still)
 
 
 def _works(facts: Facts, node: str) -> bool:
     """Return whether the member syncs or sends again. A hanging disk is quiet once the clients have given up."""
     return takes_part(facts, node) and any(
-        one.syncs or one.sent_bytes for one in facts.evidence.measurements(node)[-2:]
+        measurement.syncs or measurement.sent_bytes for measurement in facts.evidence.measurements(node)[-2:]
     )
 
 
@@ -109,7 +109,7 @@ RULE = Rule(
             "Log syncs",
             "/s",
             "How often each member syncs its log to the disk. Each write needs a sync on a majority.",
-            lambda report: per_second(report, lambda one: one.syncs),
+            lambda report: per_second(report, lambda measurement: measurement.syncs),
             is_low_bad=True,
         ),
     ),

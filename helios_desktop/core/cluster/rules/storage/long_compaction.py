@@ -26,11 +26,15 @@ _SLOW_ANYWAY: Final = ("overload", "slow_disk", "not_applying")
 def _compaction(measurements: Sequence[Measurement]) -> Sequence[Measurement]:
     """Return the measurements of the compaction that runs, or has just ended; none if there is none."""
     found: list[Measurement] = []
-    for before, one in pairwise(measurements):
+    for before, measurement in pairwise(measurements):
         if found and found[-1].compactions:
             found = []
-        if found or one.compaction_steps or (one.compact_revision or 0) > (before.compact_revision or 0):
-            found.append(one)
+        if (
+            found
+            or measurement.compaction_steps
+            or (measurement.compact_revision or 0) > (before.compact_revision or 0)
+        ):
+            found.append(measurement)
     return found
 
 
@@ -43,16 +47,29 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # A step also takes long if it waits for an overloaded member, or for a disk that is slow even for the log.
         if incident is not None and incident.cause in _SLOW_ANYWAY and incident.since_ns < since_ns - _BEFORE_NS:
             continue
-        if min((one.sync_ms for one in during[-2:] if one.sync_ms is not None), default=0) >= _SLOW_SYNC_MS:
+        if (
+            min((measurement.sync_ms for measurement in during[-2:] if measurement.sync_ms is not None), default=0)
+            >= _SLOW_SYNC_MS
+        ):
             continue
-        blocked_ms = sum(one.compaction_ms for one in during)
-        longest_ms = max(one.compaction_ms / max(1, one.compaction_steps) for one in during)
-        has_short_steps = any(one.compaction_ms < _LONG_STEP_MS * one.compaction_steps for one in during[-2:])
-        long_ms = sum(one.compaction_ms for one in during if one.compaction_ms >= _LONG_STEP_MS * one.compaction_steps)
+        blocked_ms = sum(measurement.compaction_ms for measurement in during)
+        longest_ms = max(measurement.compaction_ms / max(1, measurement.compaction_steps) for measurement in during)
+        has_short_steps = any(
+            measurement.compaction_ms < _LONG_STEP_MS * measurement.compaction_steps for measurement in during[-2:]
+        )
+        long_ms = sum(
+            measurement.compaction_ms
+            for measurement in during
+            if measurement.compaction_ms >= _LONG_STEP_MS * measurement.compaction_steps
+        )
         if long_ms >= _MIN_BLOCKED_MS and not has_short_steps:
             text = f"A compaction blocks the writes of {node} for {latency_text(blocked_ms)} in all,"
             text += f" in steps of up to {latency_text(longest_ms)}."
-        elif len(during) > 1 and not any(one.compaction_steps for one in during[-2:]) and _waits(facts, node, report):
+        elif (
+            len(during) > 1
+            and not any(measurement.compaction_steps for measurement in during[-2:])
+            and _waits(facts, node, report)
+        ):
             text = f"A compaction runs on {node}, and {count_text(during[-1].pending, 'write')} wait."
         else:
             continue
@@ -72,7 +89,7 @@ def _waits(facts: Facts, node: str, report: MemberReport) -> bool:
 
 
 def _blocked_percent(report: MemberReport) -> float | None:
-    blocked_ms = per_second(report, lambda one: one.compaction_ms)
+    blocked_ms = per_second(report, lambda measurement: measurement.compaction_ms)
     return None if blocked_ms is None or report.measurements[-1].compact_revision is None else min(100, blocked_ms / 10)
 
 

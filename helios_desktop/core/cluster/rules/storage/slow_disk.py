@@ -26,13 +26,20 @@ _LASTS_NS: Final = 8 * NS
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         if not is_starved(facts.evidence, node):
-            names = dict.fromkeys(writes.name for one in report.measurements for writes in one.writes if writes.slow)
+            names = dict.fromkeys(
+                writes.name for measurement in report.measurements for writes in measurement.writes if writes.slow
+            )
             yield from list(filter(None, (_slow_writes(facts, node, report, name) for name in names)))[:1]
 
 
 def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Finding | None:
-    found = [(one, writes) for one in report.measurements for writes in one.writes if writes.name == name]
-    slow = [(one, writes) for one, writes in found if writes.slow]
+    found = [
+        (measurement, writes)
+        for measurement in report.measurements
+        for writes in measurement.writes
+        if writes.name == name
+    ]
+    slow = [(measurement, writes) for measurement, writes in found if writes.slow]
     count = sum(writes.slow for _one, writes in slow)
     # If each sync takes seconds, the third one would come too late.
     needed = 2 if len(slow) > 1 and has_slow_syncs(facts.evidence, node) else MIN_SLOW_WRITES
@@ -57,10 +64,10 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
     )
     shown = f"{count_text(count)} of its {count_text(total)} {name}s within {within} are slow."
     clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=float(count))]
-    if late := sum(one.late_heartbeats for one in report.measurements):
+    if late := sum(measurement.late_heartbeats for measurement in report.measurements):
         text += f" It sent {plural(late, 'heartbeat')} late."
         shown, mark = f"It sent {plural(late, 'heartbeat')} late within {within}.", "First late heartbeats"
-        first_ns = next(one.at_ns for one in report.measurements if one.late_heartbeats)
+        first_ns = next(measurement.at_ns for measurement in report.measurements if measurement.late_heartbeats)
         clues.append(
             replace(
                 clue,
@@ -78,7 +85,7 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
         evidence=report.measured,
         since_ns=slow[0][0].since_ns,
         # A process that responds late also notices late that a write is finished.
-        is_probable=2 * sum(one.delay_ms >= STARVED_MS for one, _writes in slow) > len(slow),
+        is_probable=2 * sum(measurement.delay_ms >= STARVED_MS for measurement, _writes in slow) > len(slow),
         detail=f"p99 {name} {p99}",
         value=p99_ms,
         clues=tuple(clues),
@@ -92,7 +99,7 @@ def _p99_ms(writes: DiskWrites) -> float:
 
 
 def _has_written(facts: Facts, node: str) -> bool:
-    return takes_part(facts, node) and any(one.writes for one in facts.evidence.measurements(node))
+    return takes_part(facts, node) and any(measurement.writes for measurement in facts.evidence.measurements(node))
 
 
 def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
@@ -147,7 +154,7 @@ RULE = Rule(
             "Late heartbeats",
             "/s",
             "Heartbeats that a leader sent late, mostly because its disk is slow.",
-            lambda report: per_second(report, lambda one: one.late_heartbeats),
+            lambda report: per_second(report, lambda measurement: measurement.late_heartbeats),
         ),
     ),
     can_see=_has_written,

@@ -103,10 +103,10 @@ def fullest(facts: Facts) -> tuple[float, str]:
 def _forecast(report: MemberReport, span_ns: int, *, is_open: bool = False) -> _Forecast | None:
     """Return when the database is full if it grows as in that time. New data first fills the gaps in the file."""
     latest = report.measurements[-1]
-    rise = steady_rise(report.trend, lambda one: one.used_bytes, span_ns)
+    rise = steady_rise(report.trend, lambda usage: usage.used_bytes, span_ns)
     if rise is None and is_open:
         # Frequent compactions can hide a growth for a while. It is not over as long as the file keeps growing.
-        rise = steady_rise(report.trend, lambda one: one.size_bytes, span_ns)
+        rise = steady_rise(report.trend, lambda usage: usage.size_bytes, span_ns)
     if rise is None or latest.used_bytes is None or not latest.quota_bytes:
         return None
     return _Forecast(rise, round(max(0, latest.quota_bytes - latest.used_bytes) / rise.per_ns))
@@ -116,7 +116,7 @@ def _threat(report: MemberReport, *, is_open: bool) -> _Forecast | None:
     """Return the forecast if the database will be full soon."""
     latest, margin = report.measurements[-1], 2 if is_open else 1
     used, quota = latest.used_bytes or 0, latest.quota_bytes or 0
-    grown = used - min((one.used_bytes or 0 for one in report.trend), default=used)
+    grown = used - min((usage.used_bytes or 0 for usage in report.trend), default=used)
     if grown * margin * _HORIZONS_NS[_LONG_NS] // _LONG_NS < quota - used:
         return None  # the usual case, which must be cheap
     for span_ns, horizon_ns in _HORIZONS_NS.items():
@@ -141,8 +141,8 @@ def _may_be_undone(report: MemberReport, forecast: _Forecast, span_ns: int) -> b
     if last.compact_revision == first.compact_revision:
         return False
     # After the rate of writes has risen, the history grows for as long as it is kept.
-    earlier = [one for one in report.trend if one.at_ns <= first.at_ns]
-    return steady_rise(earlier, lambda one: one.used_bytes, span_ns) is None
+    earlier = [usage for usage in report.trend if usage.at_ns <= first.at_ns]
+    return steady_rise(earlier, lambda usage: usage.used_bytes, span_ns) is None
 
 
 def _left_text(left_ns: int) -> str:
@@ -162,7 +162,7 @@ def forecast_text(report: MemberReport) -> str:
 def _rise_content(report: MemberReport, rise: SteadyRise) -> SpaceUse | None:
     """Return what was added after the first third of a rise, in which a client may have created its keys."""
     since_ns = (2 * rise.first.at_ns + rise.last.at_ns) // 3
-    return _growth_content(next(one for one in report.trend if one.at_ns >= since_ns), rise.last)
+    return _growth_content(next(usage for usage in report.trend if usage.at_ns >= since_ns), rise.last)
 
 
 def _growth_content(first: Usage, last: Usage) -> SpaceUse | None:
@@ -211,7 +211,7 @@ def find_content(report: MemberReport) -> SpaceUse | None:
     used, size = last.used_bytes or 0, last.size_bytes or 0
     if 0 < used <= size / 2:
         return SpaceUse(GAPS, f"Most of the file is free space: only {size_text(used, size)} are in use.")
-    first = next((one for one in reversed(report.trend) if 0 < (one.used_bytes or 0) <= used / 2), None)
+    first = next((usage for usage in reversed(report.trend) if 0 < (usage.used_bytes or 0) <= used / 2), None)
     return _present_content(last) if first is None else _growth_content(first, last)
 
 
@@ -223,7 +223,7 @@ def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> 
 def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
     share, node = fullest(facts)
-    cause = next((one.cause for one in facts.state.open_incidents if one.cause in _CAUSES), "")
+    cause = next((incident.cause for incident in facts.state.open_incidents if incident.cause in _CAUSES), "")
     if not node or (cause in _ROOT_CAUSES and cause != rule):
         return
     report = facts.evidence.observers[node].report
@@ -260,5 +260,5 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
 
 def remedy(incident: Incident, last: tuple[Step, ...] = ()) -> Variant:
     """Return the advice for what was last found to fill the database, followed by `last`."""
-    kinds = (one.kind.partition(":")[2] for one in reversed(incident.clues) if one.cause == incident.cause)
+    kinds = (clue.kind.partition(":")[2] for clue in reversed(incident.clues) if clue.cause == incident.cause)
     return Variant(advice=next(((*REMEDIES[kind], *last) for kind in kinds if kind in REMEDIES), ()))

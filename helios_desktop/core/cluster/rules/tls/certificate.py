@@ -22,10 +22,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if node in facts.members and observer.report.certificate is not None
     }
     # Then no new client can connect, although those that are connected can go on.
-    have_all_expired = all(one.value.expires_s * NS < facts.now_ns for one in known.values())
+    have_all_expired = all(reported.value.expires_s * NS < facts.now_ns for reported in known.values())
     is_critical = have_all_expired and known.keys() >= facts.evidence.voters
     # The first one gives the sentence and the severity.
-    for node, certificate in sorted(known.items(), key=lambda one: (one[1].value.expires_s, one[0])):
+    for node, certificate in sorted(known.items(), key=lambda item: (item[1].value.expires_s, item[0])):
         expires_ns = certificate.value.expires_s * NS
         days = (expires_ns - facts.now_ns) // _DAY_NS
         if days < EXPIRES_DAYS:

@@ -179,7 +179,11 @@ class SshRoute:
     async def _log_in_elsewhere(self, own: SshMachine, failure: Failure) -> SshMachine:
         if self._has_own_worked or not own.peer:
             raise CallError(failure)
-        others = [one for one in self._machines if one.master is not None and one.has_served and one is not own]
+        others = [
+            machine
+            for machine in self._machines
+            if machine.master is not None and machine.has_served and machine is not own
+        ]
         other = self._named if self._named in others or not others else others[0]
         try:
             await self._machines.use(self, other.address, other.peer).log_in()
@@ -328,8 +332,10 @@ class SshRoute:
         clients, peers = _locations(member.client_urls), _locations(member.peer_urls)
         if not clients:
             return ()
-        client = min(clients, key=lambda one: one.host not in {peer.host for peer in peers})
-        target = replace(client, host=next((one.host for one in (*peers, client) if not one.is_loopback), client.host))
+        client = min(clients, key=lambda address: address.host not in {peer.host for peer in peers})
+        target = replace(
+            client, host=next((address.host for address in (*peers, client) if not address.is_loopback), client.host)
+        )
         try:
             return (replace(self._address, path=f"/{target.host_and_port}"),)
         except AddressError:

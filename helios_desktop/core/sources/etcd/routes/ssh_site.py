@@ -74,14 +74,16 @@ class Site:
 
     async def find_distribution(self) -> None:
         """Look for the certificates, with sudo if necessary. That has no time limit, since it can ask the user."""
-        files = [path for one in DISTRIBUTIONS for path in (one.ca_file, one.key_file)]
+        files = [path for distribution in DISTRIBUTIONS for path in (distribution.ca_file, distribution.key_file)]
         lines = await self.master.query(_FIND_FILES, *files)
         if "locked" in lines and not _distributions_in(lines):
             self._require("bash", "openssl")
             lines, self.needs_sudo = await self.machine.run_as_root(self.master, _FIND_FILES, *files), True
         found = _distributions_in(lines)
         # An earlier installation can have left its files.
-        running = [one for one in found[:3] if len(found) > 1 and await self._listeners(one.port)]
+        running = [
+            distribution for distribution in found[:3] if len(found) > 1 and await self._listeners(distribution.port)
+        ]
         self.distribution = next(iter(running or found), None)
         if self.distribution is not None:
             self._require("bash", "openssl")
@@ -102,7 +104,7 @@ class Site:
                 return Address("http", host, port)
             # Several members can share a machine, each with its own loopback address.
             if hosts and not self.target.startswith("127."):
-                return min((Address("http", one, port) for one in hosts), key=lambda one: not one.is_loopback)
+                return min((Address("http", host, port) for host in hosts), key=lambda address: not address.is_loopback)
         # A port of a container can be forwarded without a listener.
         address = Address("http", host, port)
         await self.probe(address)
@@ -210,10 +212,10 @@ async def visit(machine: SshMachine, target: str) -> Site:
 def _distributions_in(lines: list[str]) -> list[Distribution]:
     found = []
     for match in filter(None, map(_FOUND.fullmatch, lines)):
-        for one in DISTRIBUTIONS[int(match[1]) :][:1]:
-            before, _star, after = one.key_file.partition("*")
+        for distribution in DISTRIBUTIONS[int(match[1]) :][:1]:
+            before, _star, after = distribution.key_file.partition("*")
             name = match[2].removeprefix(before).removesuffix(after)
-            found.append(one._replace(cert_file=one.cert_file.replace("*", name), key_file=match[2]))
+            found.append(distribution._replace(cert_file=distribution.cert_file.replace("*", name), key_file=match[2]))
     return found
 
 

@@ -76,21 +76,30 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
     end_ns = max((member.end_ns for member in members), default=0)
     for alarm in _ALARMS:
         episodes = _episodes(alarm, members)
-        for number, one in enumerate(episodes, 1):
-            first_ns, last_ns, text = one.first.at_ns, one.last.at_ns, alarm.text
+        for number, episode in enumerate(episodes, 1):
+            first_ns, last_ns, text = episode.first.at_ns, episode.last.at_ns, alarm.text
             next_ns = episodes[number].first.at_ns if number < len(episodes) else end_ns
             ended_ns = until_ns = None
-            if one.disarmed is not None:
-                until_ns = one.disarmed.at_ns
+            if episode.disarmed is not None:
+                until_ns = episode.disarmed.at_ns
                 ended_ns = max(first_ns, until_ns - _APPLY_NS), until_ns + _APPLY_NS
-            elif one.has_faded(next_ns):
+            elif episode.has_faded(next_ns):
                 until_ns, ended_ns = last_ns, (last_ns, next_ns)
                 text += " The log does not say when that was."
-            lines = (one.first, one.disarmed or one.last)[: 1 + ((one.disarmed or one.last) is not one.first)]
+            lines = (episode.first, episode.disarmed or episode.last)[
+                : 1 + ((episode.disarmed or episode.last) is not episode.first)
+            ]
             fault = LoggedFault(
-                alarm.cause, (), first_ns, until_ns, text, lines, is_begin_seen=one.is_begin_seen, detail=alarm.detail
+                alarm.cause,
+                (),
+                first_ns,
+                until_ns,
+                text,
+                lines,
+                is_begin_seen=episode.is_begin_seen,
+                detail=alarm.detail,
             )
-            earliest_ns = first_ns if one.is_begin_seen else _earliest_ns(members, episodes[: number - 1])
+            earliest_ns = first_ns if episode.is_begin_seen else _earliest_ns(members, episodes[: number - 1])
             yield fault, LoggedOutage((earliest_ns - _APPLY_NS, first_ns), ended_ns, is_refused=True)
 
 
@@ -101,7 +110,7 @@ def _earliest_ns(members: Sequence[MemberLines], earlier: Sequence[_Episode]) ->
 def _episodes(alarm: _Alarm, members: Sequence[MemberLines]) -> list[_Episode]:
     def is_about(line: LogLine) -> bool:
         error = str(line.fields.get("error", ""))
-        is_named = alarm.name in str(line.fields.get("alarm", "")) or any(one in error for one in alarm.errors)
+        is_named = alarm.name in str(line.fields.get("alarm", "")) or any(marker in error for marker in alarm.errors)
         return is_named or line.msg.startswith(alarm.raising)
 
     repairs = (STARTING, "finished defragmenting directory")

@@ -29,29 +29,29 @@ def election_faults(
     """Yield the transfers, and the elections that no loss of a member explains."""
     lost = FaultTimes(fault for fault in losses if fault.is_lost)
     elections = []
-    for one in successions:
-        new, outage = one.old.following, one.outage
-        if new is None or new.elected is None or one.stop is not None or (new.own and new.own.run.forced):
+    for succession in successions:
+        new, outage = succession.old.following, succession.outage
+        if new is None or new.elected is None or succession.stop is not None or (new.own and new.own.run.forced):
             continue
-        old_name, new_name = past.name(one.old.leader), past.name(new.leader)
+        old_name, new_name = past.name(succession.old.leader), past.name(new.leader)
         since_ns = new.since_ns if outage is None else min(outage.began_ns[1], new.since_ns)
         detail = f"leadership moved from {old_name} to {new_name}"
         evidence = [new.stays[0].first]
-        if one.handover is not None:
-            is_probable = one.handover.says is Says.VOTE
+        if succession.handover is not None:
+            is_probable = succession.handover.says is Says.VOTE
             text = f"{old_name} {'probably ' if is_probable else ''}handed leadership over to {new_name}."
-            lines = tuple(entry.line for entry in (one.handover, *evidence))
-            since_ns = min(since_ns, one.handover.at_ns)
+            lines = tuple(entry.line for entry in (succession.handover, *evidence))
+            since_ns = min(since_ns, succession.handover.at_ns)
             yield LoggedFault(
                 "leader_change", (), since_ns, new.since_ns, text, lines, False, is_probable, detail=detail
             )
-        elif not lost.overlap("" if _has_lost_quorum(one.old) else old_name, since_ns, new.since_ns):
-            if past.config(new.leader, new.since_ns).voters == {one.old.leader}:
+        elif not lost.overlap("" if _has_lost_quorum(succession.old) else old_name, since_ns, new.since_ns):
+            if past.config(new.leader, new.since_ns).voters == {succession.old.leader}:
                 continue  # a single voter is elected only when it starts
-            evidence += [stay.left for stay in one.old.last_stays if stay.left][:2]
+            evidence += [stay.left for stay in succession.old.last_stays if stay.left][:2]
             detail = detail if old_name != new_name else f"the members elected {new_name} again"
             text = f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped."
-            if (own := one.old.own) and own.left and is_deposed(own):
+            if (own := succession.old.own) and own.left and is_deposed(own):
                 text = f"{past.name(own.left.peer)} responded with a higher term, which forced an election."
             lines = tuple(entry.line for entry in evidence)
             elections.append(LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail))
@@ -93,7 +93,9 @@ def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
 
 def _loops(past: ClusterPast, crashes: Iterable[Downtime]) -> Iterator[Sequence[LoggedFault]]:
     """Yield the series of crashes whose restarts are close together, without a long run in between."""
-    for row in in_series(crashes, lambda one, following: following.since_ns - one.until_ns <= RESTART_PAUSE_NS):
+    for row in in_series(
+        crashes, lambda downtime, following: following.since_ns - downtime.until_ns <= RESTART_PAUSE_NS
+    ):
         faults = [stop.fault(past) for stop in row]
         yield from _bursts(faults, CRASH_LOOP_RESTARTS, CRASH_LOOP_NS, lambda fault: fault.until_ns or fault.since_ns)
 
@@ -125,7 +127,7 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
                 yield LoggedFault(
                     "not_started", (past.name(member),), edit.at_ns + PLANNED_NS, until, text, (edit.line,)
                 )
-    for series in in_series(edits.values(), lambda one, other: other.at_ns - done[one.at_ns] <= CHANGE_PAUSE_NS):
+    for series in in_series(edits.values(), lambda entry, other: other.at_ns - done[entry.at_ns] <= CHANGE_PAUSE_NS):
         phrases: dict[str, list[str]] = {}
         for edit in series:
             is_learner = edit.says is Says.ADDED and edit.peer in past.config(edit.own, edit.at_ns).learners
@@ -180,5 +182,5 @@ def _bursts(
         for index in range(len(faults) - count + 1)
         if time_of(faults[index + count - 1]) - time_of(faults[index]) <= window_ns
     ]
-    for series in in_series(starts, lambda one, other: other - one < count):
+    for series in in_series(starts, lambda earlier, other: other - earlier < count):
         yield faults[series[0] : series[-1] + count]

@@ -43,7 +43,7 @@ def contact_faults(
     stops:   explain the times in which a member did not run
     """
     faults = _freezes(past, successions)
-    proved = [one for one in outages if one.is_proved]
+    proved = [outage for outage in outages if outage.is_proved]
     frozen = FaultTimes(fault for fault in faults if fault.is_lost)
     for timeline in past.timelines.values():
         for gap in _gaps(timeline):
@@ -62,11 +62,11 @@ def leader_pauses(past: ClusterPast) -> list[LoggedFault]:
 def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFault]:
     faults = leader_pauses(past)
     known = FaultTimes(faults)
-    for one in successions:
-        if one.outage is None:
+    for succession in successions:
+        if succession.outage is None:
             continue
-        began_ns = one.outage.began_ns[1]
-        for stay in one.old.last_stays:
+        began_ns = succession.outage.began_ns[1]
+        for stay in succession.old.last_stays:
             log, timers = past.timelines[stay.member].log, past.timers(stay.member)
             # By then a leader has stepped down, and after as long again its last followers have given it up.
             is_leader = stay.member == stay.leader
@@ -76,7 +76,7 @@ def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFau
             is_voter = stay.member in past.config(stay.member, began_ns).voters
             if woke_ns and is_silent and is_voter and not known.overlap(log.name, began_ns, woke_ns):
                 text = f"{log.name} logged nothing while it had no contact, and then continued without a restart."
-                others = [other.left for other in one.old.last_stays if other.left and other is not stay]
+                others = [other.left for other in succession.old.last_stays if other.left and other is not stay]
                 evidence = [*filter(None, [stay.left]), *others[:1]] or [stay.first]
                 faults.append(_loss("frozen", log.name, (began_ns, woke_ns), text, evidence, is_probable=True))
     return faults
@@ -94,11 +94,11 @@ def _late_leaders(past: ClusterPast, timeline: Timeline) -> Iterator[LoggedFault
             continue
         stay = timeline.stay_at(since_ns + DELAY_NS)
         has_led = stay is None or (stay.leader == stay.member and stay.until_ns > entry.at_ns - NS)
-        has_synced = any(one.says is Says.SLOW_SYNC for one in log.between(since_ns, entry.at_ns + NS))
+        has_synced = any(line_entry.says is Says.SLOW_SYNC for line_entry in log.between(since_ns, entry.at_ns + NS))
         # Several syncs of less than a second each can take as long, and are not logged.
         is_probable = late_ns < 3 * NS
         earlier = log.between(since_ns - 5 * NS, since_ns + DELAY_NS)
-        is_just_slow = is_probable and any(one.says is Says.LATE_HEARTBEAT for one in earlier)
+        is_just_slow = is_probable and any(entry.says is Says.LATE_HEARTBEAT for entry in earlier)
         if not has_led or has_synced or is_just_slow or not log.covers(since_ns, entry.at_ns):
             continue
         until_ns, pause = entry.at_ns, duration_text(late_ns)
@@ -150,7 +150,7 @@ def _is_in_outage(past: ClusterPast, timeline: Timeline, gap: _Gap, outages: lis
     """Return whether no member had a leader during the gap. One that is frozen still seems to have it."""
     index = bisect_right(outages, gap.since_ns, key=lambda outage: outage.began_ns[0])
     due_ns = gap.until_ns - past.timers(timeline.log.member_id).shortest_ns
-    return any(one.ended_ns is None or one.ended_ns[1] >= due_ns for one in outages[max(0, index - 1) : index])
+    return any(outage.ended_ns is None or outage.ended_ns[1] >= due_ns for outage in outages[max(0, index - 1) : index])
 
 
 def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
@@ -204,7 +204,9 @@ def _cut_off(past: ClusterPast, timeline: Timeline, gap: _Gap) -> LoggedFault | 
         text = f"{name} reaches {past.name(peer)}, but has no contact with the leader {leader}."
         is_probable = gap.until_ns - since_ns < PROBE_NS
         return _loss("broken_link", name, span, text, [entry, *evidence], is_probable=is_probable)
-    failed = {one.peer for one in entries if one.says is Says.PROBE_FAILED and _NO_RESPONSE.search(error_of(one))}
+    failed = {
+        entry.peer for entry in entries if entry.says is Says.PROBE_FAILED and _NO_RESPONSE.search(error_of(entry))
+    }
     if failed == {led.leader} and gap.until_ns - gap.since_ns > FIRST_PROBE_NS:
         text = f"{name} has no contact with the leader {leader}, and logs no such errors for its other peers."
         return _loss("broken_link", name, span, text, evidence, is_probable=True)
@@ -237,13 +239,15 @@ def _probe_faults(past: ClusterPast, successions: list[Succession], lost: FaultT
             if _NO_RESPONSE.search(error_of(entry)) and is_member and not is_explained:
                 probes[entry.peer].append((observer, entry))
     falls: dict[str, list[int]] = defaultdict(list)
-    for one in successions:
-        if one.outage is not None and one.outage.is_proved:
-            falls[one.old.leader].append(one.outage.began_ns[1])
+    for succession in successions:
+        if succession.outage is not None and succession.outage.is_proved:
+            falls[succession.old.leader].append(succession.outage.began_ns[1])
     links: dict[tuple[str, ...], list[LoggedFault]] = defaultdict(list)
     for peer, own in sorted(probes.items()):
         own.sort(key=lambda probe: probe[1].at_ns)
-        for series in in_series(own, lambda one, other: other[1].line.first_ns - one[1].line.last_ns <= PROBE_NS):
+        for series in in_series(
+            own, lambda earlier, other: other[1].line.first_ns - earlier[1].line.last_ns <= PROBE_NS
+        ):
             fault = _unanswered(past, peer, series, falls[peer])
             if fault is not None and fault.cause == "broken_link":
                 links[fault.members].append(fault)
@@ -260,8 +264,8 @@ def _unanswered(
     since_ns, last_ns, name = first.at_ns, last.line.last_ns, past.name(peer)
     if last_ns - since_ns < 4 * NS or past.is_awaited(peer, since_ns):
         return None
-    observers = sorted({one for one, _entry in series})
-    is_watched = any(_runs(past.timelines[one], last_ns, last_ns + PROBE_NS) for one in observers)
+    observers = sorted({member for member, _entry in series})
+    is_watched = any(_runs(past.timelines[member], last_ns, last_ns + PROBE_NS) for member in observers)
     until_ns = min(past.next_sign_of_life(peer, last_ns) or NEVER, last_ns + PROBE_NS // 2 if is_watched else NEVER)
     span, evidence = (since_ns, until_ns), [first, last]
     own = past.timelines.get(peer)
@@ -274,14 +278,14 @@ def _unanswered(
         return _noticed_late(
             _loss("frozen", name, (since_ns, min(woke_ns, until_ns)), text, evidence, is_probable=True)
         )
-    content = [one for one in past.timelines if one not in {peer, *observers}]
-    is_reached = any(_runs(past.timelines[one], since_ns, since_ns + FIRST_PROBE_NS) for one in content)
+    content = [member for member in past.timelines if member not in {peer, *observers}]
+    is_reached = any(_runs(past.timelines[member], since_ns, since_ns + FIRST_PROBE_NS) for member in content)
     if is_running or (is_reached and len(observers) == 1):
         names = tuple(sorted({name, *map(past.name, observers)}))
         text = f"{past.name(observer)} gets no response from {name}, although both are running."
         fault = _loss("broken_link", name, span, text, evidence, is_probable=True)
         return _noticed_late(replace(fault, members=names, is_lost=False))
-    stays = [past.timelines[one].stay_at(entry.at_ns) for one, entry in series]
+    stays = [past.timelines[member].stay_at(entry.at_ns) for member, entry in series]
     led = [stay for stay, (_one, entry) in zip(stays, series, strict=True) if stay and stay.until_ns >= entry.at_ns]
     if not led or any(stay.leader == peer for stay in led):
         return None  # it can be the observer that is cut off, or just this link
@@ -309,7 +313,7 @@ def _runs(timeline: Timeline, since_ns: int, until_ns: int) -> bool:
 def _joined_links(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
     """Yield one fault for what both ends of a link have logged. That leaves no doubt."""
     faults.sort(key=lambda fault: fault.since_ns)
-    for series in in_series(faults, lambda one, other: other.since_ns <= (one.until_ns or NEVER)):
+    for series in in_series(faults, lambda fault, other: other.since_ns <= (fault.until_ns or NEVER)):
         until_ns = max(fault.until_ns or NEVER for fault in series)
         lines = tuple(fault.lines[0] for fault in series[:3])
         is_probable = len({fault.text for fault in series}) == 1

@@ -33,7 +33,7 @@ class Succession:
 def find_successions(past: ClusterPast, stops: Stops) -> list[Succession]:
     """Return the end of each reign that the logs show."""
     found = (_succession(past, stops, reign) for reign in past.reigns)
-    return [one for one in found if one is not None]
+    return [succession for succession in found if succession is not None]
 
 
 def _succession(past: ClusterPast, stops: Stops, old: Reign) -> Succession | None:

@@ -24,11 +24,11 @@ def unexplained_faults(
     """Return the faults that add to those which were found already."""
     known = FaultTimes(fault for fault in faults if fault.is_lost or fault.cause == "data_lost")
     found = [fault for timeline in past.timelines.values() for fault in _mismatches(past, timeline, known)]
-    found += _without_first_leader(past, FaultTimes([*(one for one in faults if one.is_lost), *found]))
+    found += _without_first_leader(past, FaultTimes([*(fault for fault in faults if fault.is_lost), *found]))
     found += (*_first_change(past), *_removed(past, known))
     found += _unreached(past, FaultTimes([*faults, *found]))
-    spans = [(one.began_ns[0], one.ended_ns[1] if one.ended_ns else NEVER) for one in outages]
-    spans += [(one.since_ns, one.until_ns or NEVER) for one in found]
+    spans = [(outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else NEVER) for outage in outages]
+    spans += [(fault.since_ns, fault.until_ns or NEVER) for fault in found]
     for timeline in past.timelines.values():
         for fault in _not_joined(timeline):
             until_ns = fault.until_ns or NEVER
@@ -39,7 +39,7 @@ def unexplained_faults(
 
 
 def _series(entries: Iterator[LineEntry]) -> Iterator[Sequence[LineEntry]]:
-    return in_series(entries, lambda one, other: other.line.first_ns - one.line.last_ns <= _PAUSE_NS)
+    return in_series(entries, lambda entry, other: other.line.first_ns - entry.line.last_ns <= _PAUSE_NS)
 
 
 def _until_ns(timeline: Timeline, last: LineEntry) -> int | None:
@@ -50,10 +50,10 @@ def _until_ns(timeline: Timeline, last: LineEntry) -> int | None:
 def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Iterator[LoggedFault]:
     """Both sides log the same, so the lines do not show which one is wrong."""
     name = timeline.log.name
-    for series in _series(one for one in timeline.log.entries if one.line.msg.endswith("cluster ID mismatch")):
-        peers = sorted({past.name(one.peer) for one in series if one.peer})
+    for series in _series(entry for entry in timeline.log.entries if entry.line.msg.endswith("cluster ID mismatch")):
+        peers = sorted({past.name(entry.peer) for entry in series if entry.peer})
         since_ns, until_ns = series[0].line.first_ns, _until_ns(timeline, series[-1])
-        if not any(known.overlap(one, since_ns, until_ns) for one in (name, *(peers or [""]))):
+        if not any(known.overlap(member, since_ns, until_ns) for member in (name, *(peers or [""]))):
             detail = members_text(peers) if peers else "a peer"
             text = f"{name} has a different cluster ID from {detail}, so they ignore each other's messages."
             yield LoggedFault("cluster_ids_differ", (name,), since_ns, until_ns, text, (series[0].line,), detail=detail)
@@ -72,10 +72,10 @@ def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[Logg
         if not signs or known.overlap(timeline.log.name, signs[0].at_ns, signs[-1].at_ns):
             continue
         # The members of a new cluster wait for each other.
-        is_new = not timeline.has_joined(signs[0].at_ns) or any(one.term == 1 for one in signs)
+        is_new = not timeline.has_joined(signs[0].at_ns) or any(entry.term == 1 for entry in signs)
         needed = STARTING_CAMPAIGNS if any(run.is_begin_seen for run in timeline.runs[:1]) else 2
         is_lasting = signs[-1].line.last_ns - signs[0].line.first_ns >= past.timers(member).shortest_ns
-        if is_lasting and sum(one.line.count for one in signs) >= needed and not (is_new and past.reigns):
+        if is_lasting and sum(entry.line.count for entry in signs) >= needed and not (is_new and past.reigns):
             seeking[member] = signs
     if not seeking:
         return
@@ -127,12 +127,14 @@ def _unreached(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
                 probes.setdefault(entry.peer, []).append((timeline, entry))
     for peer, own in sorted(probes.items()):
         own.sort(key=lambda probe: probe[1].at_ns)
-        for series in in_series(own, lambda one, other: other[1].line.first_ns - one[1].line.last_ns <= _PAUSE_NS):
+        for series in in_series(
+            own, lambda earlier, other: other[1].line.first_ns - earlier[1].line.last_ns <= _PAUSE_NS
+        ):
             (timeline, first), (last_timeline, last), name = series[0], series[-1], past.name(peer)
             since_ns, last_ns = first.line.first_ns, last.line.last_ns
             if (
                 last_ns - since_ns >= 4 * NS
-                and not any(known.overlap(one, since_ns - PROBE_NS, last_ns) for one in (name, timeline.log.name))
+                and not any(known.overlap(member, since_ns - PROBE_NS, last_ns) for member in (name, timeline.log.name))
                 and not any(map(_has_no_leader, timeline.log.between(since_ns - PROBE_NS, last_ns)))
             ):
                 text = f"{timeline.log.name} cannot reach {name}. The logs do not show since when."
@@ -156,7 +158,7 @@ def _not_joined(timeline: Timeline) -> Iterator[LoggedFault]:
     for series in _series(entry for entry in timeline.log.entries if entry.line.msg == NOT_JOINED):
         first, last = series[0], series[-1]
         later = timeline.log.between(last.at_ns, NEVER)
-        joined_ns = next((one.at_ns for one in later if one.says is Says.PUBLISHED), _until_ns(timeline, last))
+        joined_ns = next((entry.at_ns for entry in later if entry.says is Says.PUBLISHED), _until_ns(timeline, last))
         # One that joins in the end may just have waited for a large snapshot.
         if last.line.last_ns - first.line.first_ns >= (10 * NS if joined_ns is None else 10 * _PAUSE_NS):
             text = f"{name} is running, but has not joined the cluster since it started, and serves no clients."

@@ -39,17 +39,23 @@ def find_interruptions(
     past: ClusterPast, stops: Stops, successions: Sequence[Succession], pauses: Sequence[LoggedFault]
 ) -> Iterator[LoggedOutage]:
     """Yield the outages within each reign. `pauses` are those that leaders measured themselves, in order of time."""
-    ends_ns = {one.old: one.outage.began_ns[1] for one in successions if one.outage is not None}
+    ends_ns = {
+        succession.old: succession.outage.began_ns[1] for succession in successions if succession.outage is not None
+    }
     for reign in past.reigns:
         end_ns = ends_ns.get(reign, NEVER if reign.following is None else reign.following.since_ns)
         absences = [*_of_leader(past, reign, pauses), *_of_followers(past, stops, reign, end_ns)]
-        yield from _without_quorum(past, reign, [one for one in absences if one.began[1] < one.until_ns], end_ns)
+        yield from _without_quorum(
+            past, reign, [absence for absence in absences if absence.began[1] < absence.until_ns], end_ns
+        )
 
 
 def _of_leader(past: ClusterPast, reign: Reign, pauses: Sequence[LoggedFault]) -> Iterator[_Absence]:
     if (own := reign.own) is None:
         return
-    first, last = (bisect_left(pauses, at_ns, key=lambda one: one.since_ns) for at_ns in (own.since_ns, own.until_ns))
+    first, last = (
+        bisect_left(pauses, at_ns, key=lambda fault: fault.since_ns) for at_ns in (own.since_ns, own.until_ns)
+    )
     for pause in pauses[first:last]:
         if pause.members == (past.name(own.member),) and pause.until_ns is not None:
             # If the others had replaced it, it would soon have stepped down, and none would have returned to it.
@@ -72,8 +78,8 @@ def _of_followers(past: ClusterPast, stops: Stops, reign: Reign, end_ns: int) ->
         at_ns = reign.since_ns
         while (stop := stops.during(member, at_ns, end_ns)) is not None:
             at_ns = stop.until_ns
-            later = own[bisect_left(own, at_ns, key=lambda one: one.since_ns) :][:1]
-            back_ns = next((one.since_ns for one in later if one.run.since_ns <= at_ns), None)
+            later = own[bisect_left(own, at_ns, key=lambda stay: stay.since_ns) :][:1]
+            back_ns = next((stay.since_ns for stay in later if stay.run.since_ns <= at_ns), None)
             yield _Absence(member, stop.ended, back_ns or at_ns, back_ns is not None)
 
 
@@ -81,25 +87,29 @@ def _without_quorum(past: ClusterPast, reign: Reign, absences: list[_Absence], e
     """Yield the times in which the absences added up to an outage, if the reign went on afterwards."""
 
     def blocks(some: Sequence[_Absence], at_ns: int) -> bool:
-        members = {one.member for one in some}
+        members = {absence.member for absence in some}
         voters = members & past.config(reign.leader, at_ns).voters
         return reign.leader in members or len(voters) >= past.blocking(reign.leader, at_ns)
 
-    edges = sorted((at_ns, one) for one in absences for at_ns in (one.began[1], one.until_ns) if at_ns < end_ns)
+    edges = sorted(
+        (at_ns, absence) for absence in absences for at_ns in (absence.began[1], absence.until_ns) if at_ns < end_ns
+    )
     present: list[_Absence] = []
     involved: list[_Absence] = []
     since_ns = None
     for at_ns, together in groupby(edges, key=lambda edge: edge[0]):
-        changed = [one for _at_ns, one in together]
-        begun = [one for one in changed if one.until_ns > at_ns]
-        present = [one for one in (*present, *begun) if one.until_ns > at_ns]
+        changed = [absence for _at_ns, absence in together]
+        begun = [absence for absence in changed if absence.until_ns > at_ns]
+        present = [absence for absence in (*present, *begun) if absence.until_ns > at_ns]
         if blocks(present, at_ns):
             since_ns, involved = since_ns or at_ns, [*involved, *begun] if since_ns else present
         elif since_ns is not None:
-            if any(one.is_back for one in changed):
-                lows = sorted(one.began[0] for one in involved)
-                low_ns = next(ns for ns in lows if blocks([one for one in involved if one.began[0] <= ns], since_ns))
-                slack_ns = max(past.timelines[one.member].log.slack_ns for one in changed if one.is_back)
+            if any(absence.is_back for absence in changed):
+                lows = sorted(absence.began[0] for absence in involved)
+                low_ns = next(
+                    ns for ns in lows if blocks([absence for absence in involved if absence.began[0] <= ns], since_ns)
+                )
+                slack_ns = max(past.timelines[absence.member].log.slack_ns for absence in changed if absence.is_back)
                 ended = (max(since_ns, at_ns - DELAY_NS - slack_ns), at_ns + slack_ns)
                 yield LoggedOutage((max(low_ns, reign.since_ns), max(since_ns, reign.since_ns)), ended)
             since_ns = None

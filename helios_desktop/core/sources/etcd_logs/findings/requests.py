@@ -60,14 +60,18 @@ def request_faults(
 ) -> list[LoggedFault]:
     """Return what adds to the faults and outages that were found already."""
     end_ns = max((member.end_ns for member in members), default=0)
-    spans = [(one.began_ns[0], one.ended_ns[1] if one.ended_ns else end_ns) for one in outages if not one.is_refused]
+    spans = [
+        (outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else end_ns)
+        for outage in outages
+        if not outage.is_refused
+    ]
     spans += [(step.at_ns, step.at_ns) for step in steps if step.role is Role.LEADER]
     pauses = [LoggedFault("", (), *span, "", ()) for span in spans]
-    long_pauses = (one for one in pauses if (one.until_ns or 0) - one.since_ns > _ELECTION_NS)
-    general = FaultTimes([*long_pauses, *(one for one in faults if one.cause in {"no_quorum_logged", *SLOWNESS})])
-    own = FaultTimes(one for one in faults if one.is_lost or one.cause in {"defragmentation", "large_reads"})
-    elections, certificates = FaultTimes(pauses), FaultTimes(one for one in faults if one.cause in _CERTIFICATES)
-    lost = FaultTimes(one for one in faults if one.is_lost)
+    long_pauses = (fault for fault in pauses if (fault.until_ns or 0) - fault.since_ns > _ELECTION_NS)
+    general = FaultTimes([*long_pauses, *(fault for fault in faults if fault.cause in {"no_quorum_logged", *SLOWNESS})])
+    own = FaultTimes(fault for fault in faults if fault.is_lost or fault.cause in {"defragmentation", "large_reads"})
+    elections, certificates = FaultTimes(pauses), FaultTimes(fault for fault in faults if fault.cause in _CERTIFICATES)
+    lost = FaultTimes(fault for fault in faults if fault.is_lost)
     found: list[LoggedFault] = []
     for member in members:
         is_alone = {step.members for step in steps if step.member == member.name and step.members} == {(member.name,)}
@@ -82,7 +86,11 @@ def request_faults(
         )
         joined = in_bursts(chain.from_iterable(notable), _AGAIN_NS)
         found += (_waiting_fault(member, burst, lost, is_alone=is_alone) for burst in joined)
-        found += (one for one in _failed_handshakes(member) if not certificates.overlap("", one.since_ns, one.until_ns))
+        found += (
+            fault
+            for fault in _failed_handshakes(member)
+            if not certificates.overlap("", fault.since_ns, fault.until_ns)
+        )
     return found
 
 
@@ -93,8 +101,10 @@ def request_remarks(members: Sequence[MemberLines], faults: Sequence[LoggedFault
     if longest_ns >= NS:
         yield f"The slowest request in the logs took {duration_text(longest_ns)}, on {name}."
     # A member that comes back finds the connections that its clients have given up meanwhile.
-    lost = FaultTimes(one for one in faults if one.is_lost)
-    unexplained = {one.name: [at for at in _rejections(one) if not _is_during(at, lost, one.name)] for one in members}
+    lost = FaultTimes(fault for fault in faults if fault.is_lost)
+    unexplained = {
+        member.name: [at for at in _rejections(member) if not _is_during(at, lost, member.name)] for member in members
+    }
     rejected = {name: lines for name, lines in unexplained.items() if lines}
     if (count := sum(map(_count, rejected.values()))) >= _MANY_HANDSHAKES:
         # A range from the first to the last one would suggest a fault that lasted so long.

@@ -100,7 +100,7 @@ class Stops:
         for timeline in past.timelines.values():
             self._collect(timeline)
         for closings in self._closings.values():
-            closings.sort(key=lambda one: one[0].at_ns)
+            closings.sort(key=lambda closing: closing[0].at_ns)
         for entries in (*self._probes.values(), *self._lasting.values()):
             entries.sort(key=lambda entry: entry.at_ns)
         self.by_member = {member: self._of(member) for member in past.names}
@@ -113,11 +113,11 @@ class Stops:
         return stops[index] if index < len(stops) and stops[index].since_ns <= until_ns else None
 
     def _collect(self, timeline: Timeline) -> None:
-        for one in timeline.breaks:
-            if closing := next((entry for entry in one.errors if _CLOSED.search(error_of(entry))), None):
-                self._closings[one.peer].append((closing, one.until_ns))
-                if min(one.until_ns, one.run.last_ns) - closing.at_ns > _RECONNECT_NS:
-                    self._lasting[one.peer].append(closing)
+        for pause in timeline.breaks:
+            if closing := next((entry for entry in pause.errors if _CLOSED.search(error_of(entry))), None):
+                self._closings[pause.peer].append((closing, pause.until_ns))
+                if min(pause.until_ns, pause.run.last_ns) - closing.at_ns > _RECONNECT_NS:
+                    self._lasting[pause.peer].append(closing)
         for entry in timeline.probes:
             self._probes[entry.peer].append(entry)
             # A member that wakes up reports a probe from before its pause, although the peer can be back.
@@ -187,14 +187,14 @@ class Stops:
         A member that starts turns its peers away for a moment, and may log nothing afterwards.
         """
         closings = self._closings[member]
-        first = bisect_left(closings, last_ns - margin_ns, key=lambda one: one[0].at_ns)
-        last = bisect_right(closings, start_ns, key=lambda one: one[0].at_ns)
+        first = bisect_left(closings, last_ns - margin_ns, key=lambda closing: closing[0].at_ns)
+        last = bisect_right(closings, start_ns, key=lambda closing: closing[0].at_ns)
         return next((entry for entry, until_ns in closings[first:last] if until_ns >= start_ns - margin_ns), None)
 
     def _missed(self, stay: Stay, silent: Span) -> tuple[Span, LineEntry] | None:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
         reign, timers = self._past.reign_of(stay), self._past.timers(stay.member)
-        left = [one.left for one in reign.last_stays if one.left and silent[0] < one.left.at_ns <= silent[1]]
+        left = [stay.left for stay in reign.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
         stepped_down = [entry for entry in left if entry.says is Says.STEPPED_DOWN]
         # One follower alone can have lost a leader that still led the others.
         if stay.member != stay.leader and not stepped_down and reign.own is not None and reign.own.until_ns > silent[1]:

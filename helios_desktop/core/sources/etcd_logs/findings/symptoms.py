@@ -94,7 +94,7 @@ class MemberLines:
 
 def find_signs(members: Sequence[MemberLines], names: Mapping[str, str]) -> list[LoggedFault]:
     """Return the faults, in no order. `names` are those of all members, by id."""
-    elections = sorted(line.at_ns for one in members for line in one.lines if _ELECTED.search(line.msg))
+    elections = sorted(line.at_ns for member in members for line in member.lines if _ELECTED.search(line.msg))
     found = list(_mixed_versions(members))
     for member in members:
         own = [*_start_failures(member), *_defragmentations(member), *_slow_syncs(member, elections)]
@@ -114,9 +114,9 @@ def _overlaps(fault: LoggedFault, others: Iterable[LoggedFault]) -> bool:
     """Return whether others of its members cover most of its time."""
     end_ns = fault.until_ns or max(line.at_ns for line in fault.lines)
     shared_ns = sum(
-        max(0, min(end_ns, (one.until_ns or end_ns) + NS) - max(fault.since_ns, one.since_ns - NS))
-        for one in others
-        if one.members == fault.members
+        max(0, min(end_ns, (logged_fault.until_ns or end_ns) + NS) - max(fault.since_ns, logged_fault.since_ns - NS))
+        for logged_fault in others
+        if logged_fault.members == fault.members
     )
     return 2 * shared_ns > end_ns - fault.since_ns
 
@@ -339,7 +339,9 @@ def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, st
         if peer in names and _EXPIRED.search(str(line.fields["error"])):
             by_name.setdefault(names[str(peer)], []).append(line)
     for name, lines in by_name.items():
-        peer_lines = MemberLines(name, sorted(lines, key=lambda line: line.at_ns), max(one.end_ns for one in members))
+        peer_lines = MemberLines(
+            name, sorted(lines, key=lambda line: line.at_ns), max(member.end_ns for member in members)
+        )
         for burst in in_bursts(peer_lines.lines, _MINUTE_NS):
             yield peer_lines.fault(
                 "certificate", burst, f"The peer certificate of {name} has expired.", detail="expired"
@@ -348,7 +350,9 @@ def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, st
 
 def _mixed_versions(members: Sequence[MemberLines]) -> Iterator[LoggedFault]:
     """Yield the times in which the minor versions differ, and no member is started for longer than an upgrade takes."""
-    starts = sorted(((line, one) for one in members for line in one.saying(STARTING)), key=lambda pair: pair[0].at_ns)
+    starts = sorted(
+        ((line, member) for member in members for line in member.saying(STARTING)), key=lambda pair: pair[0].at_ns
+    )
     present: dict[MemberLines, LogLine] = {}
     for (line, member), following in zip(starts, [*(line for line, _member in starts[1:]), None], strict=False):
         present[member] = line
@@ -356,8 +360,8 @@ def _mixed_versions(members: Sequence[MemberLines]) -> Iterator[LoggedFault]:
         # A member whose log has ended may have been upgraded or replaced since.
         versions = {
             found[0]: start
-            for one, start in present.items()
-            if one.lines[-1].at_ns >= due_ns and (found := _VERSION.match(str(start.fields.get("etcd-version"))))
+            for member, start in present.items()
+            if member.lines[-1].at_ns >= due_ns and (found := _VERSION.match(str(start.fields.get("etcd-version"))))
         }
         if len(versions) > 1 and (following is None or following.at_ns >= due_ns):
             detail, until_ns = names_text(sorted(versions)), None if following is None else following.at_ns

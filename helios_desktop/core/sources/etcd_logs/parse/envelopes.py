@@ -141,7 +141,7 @@ def seconds_between(earlier: str, later: str) -> float:
 def latest_s(stamp: str, now_s: float) -> float:
     """Return the last time before now, in any time zone, that a time of syslog can mean; 0 if there is none."""
     year = datetime.fromtimestamp(now_s + _DAY_S, UTC).year
-    times = (_in_year_s(stamp, one) for one in (year, year - 1))
+    times = (_in_year_s(stamp, candidate_year) for candidate_year in (year, year - 1))
     return next((at_s for at_s in times if at_s is not None and at_s <= now_s + _DAY_S), 0)
 
 

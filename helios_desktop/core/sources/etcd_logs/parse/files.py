@@ -107,10 +107,12 @@ def _find_files(paths: Sequence[Path]) -> list[tuple[Path, int | None]]:
             continue
         try:
             status = path.stat()
-            for one, its in _regular_files(path) if stat.S_ISDIR(status.st_mode) else [(path, status)]:
+            for other_path, its in _regular_files(path) if stat.S_ISDIR(status.st_mode) else [(path, status)]:
                 if not stat.S_ISREG(its.st_mode) and not stat.S_ISFIFO(its.st_mode):
-                    raise FilesError(f"{_name(one)} is a device or a socket. {_NEXT_STEP}")
-                found.setdefault((its.st_dev, its.st_ino), (one, its.st_size if stat.S_ISREG(its.st_mode) else None))
+                    raise FilesError(f"{_name(other_path)} is a device or a socket. {_NEXT_STEP}")
+                found.setdefault(
+                    (its.st_dev, its.st_ino), (other_path, its.st_size if stat.S_ISREG(its.st_mode) else None)
+                )
                 if len(found) > MAX_FILES:
                     raise FilesError(f"{_name(path)} has too many files. Name only the folder with etcd's logs.")
         except OSError as error:
@@ -229,13 +231,15 @@ class _Reading:
         head = stream.head
         if depth > _MAX_DEPTH:
             self._skip(name, "It is inside too many archives. Unpack it first.")
-        elif decompressor := next((one for magic, one in _DECOMPRESSORS.items() if head.startswith(magic)), None):
+        elif decompressor := next(
+            (decompressor for magic, decompressor in _DECOMPRESSORS.items() if head.startswith(magic)), None
+        ):
             self._read(name, _Stream(decompressor(stream), self._count_unpacked), depth + 1)
         elif head[257:262] == b"ustar":
             self._read_tar(name, stream, depth + 1)
         elif head.startswith(b"PK\x03\x04"):
             self._read_zip(name, seekable or _in_memory(stream), depth + 1, is_on_disk=seekable is not None)
-        elif remark := next((one for magic, one in _NOT_READABLE.items() if head.startswith(magic)), None):
+        elif remark := next((advice for magic, advice in _NOT_READABLE.items() if head.startswith(magic)), None):
             self._skip(name, remark)
         elif not head:
             self._skip(name, "It is damaged." if stream.is_cut else "It is empty.")

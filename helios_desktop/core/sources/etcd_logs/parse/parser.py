@@ -280,11 +280,11 @@ class _Parser:
         self._kept += 1
         if self._kept >= MAX_LINES:
             writers = self._writers.values()
-            results = thinned([one.lines for one in writers], MAX_LINES // 2)
-            for one, (lines, windows) in zip(writers, results, strict=True):
-                one.lines = lines
-                one.windows |= windows
-            self._kept = min(sum(len(one.lines) for one in writers), MAX_LINES * 3 // 4)
+            results = thinned([writer.lines for writer in writers], MAX_LINES // 2)
+            for other_writer, (lines, windows) in zip(writers, results, strict=True):
+                other_writer.lines = lines
+                other_writer.windows |= windows
+            self._kept = min(sum(len(writer.lines) for writer in writers), MAX_LINES * 3 // 4)
 
     def _read_text(self, host: str, program: str, stamp: str, text: str, *, has_end: bool) -> None:
         """Read a line that is not JSON: another format of etcd, a crash, systemd, or other output."""

@@ -73,7 +73,7 @@ def _scrubbed(text: str) -> str:
 
 def safe_text(text: str) -> str:
     """Return the text with a space for each character that is not printable."""
-    return text if text.isprintable() else "".join(one if one.isprintable() else " " for one in text)
+    return text if text.isprintable() else "".join(character if character.isprintable() else " " for character in text)
 
 
 def kept_fields(fields: Fields) -> dict[str, str | int | float]:

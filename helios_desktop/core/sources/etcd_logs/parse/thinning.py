@@ -86,8 +86,8 @@ def _grouped(ranked: list[_Ranked], limit: int) -> tuple[int, Iterable[list[_Ran
         window *= 2
         slots = {(same, slot // 2) for same, slot in slots}
     groups: dict[object, list[_Ranked]] = defaultdict(list)
-    for one in ranked:
-        groups[one[0], one[2].at_ns // _SECOND_NS // window].append(one)
+    for item in ranked:
+        groups[item[0], item[2].at_ns // _SECOND_NS // window].append(item)
     return window, groups.values()
 
 
@@ -96,7 +96,7 @@ def _merged(group: list[_Ranked]) -> LogLine:
         return group[0][2]
     lines = [line for _, _, line in group]
     span_ns = min(line.first_ns for line in lines), max(line.last_ns for line in lines)
-    return replace(max(group, key=lambda one: one[1])[2], count=sum(line.count for line in lines), span_ns=span_ns)
+    return replace(max(group, key=lambda item: item[1])[2], count=sum(line.count for line in lines), span_ns=span_ns)
 
 
 def joined_ranges(ranges: Iterable[tuple[int, int]], limit: int) -> list[tuple[int, int]]:

@@ -32,16 +32,16 @@ def correct_clocks(cluster: ClusterLogs) -> None:
     for sender, receiver in delays:
         peers[sender].add(receiver)
         peers[receiver].add(sender)
-    offsets = {(one, other): _offset(delays, one, other) for one in peers for other in peers[one]}
-    agreeing = Counter(one for (one, _other), (offset_ns, _slack_ns) in offsets.items() if not offset_ns)
+    offsets = {(peer, other): _offset(delays, peer, other) for peer in peers for other in peers[peer]}
+    agreeing = Counter(offset for (offset, _other), (offset_ns, _slack_ns) in offsets.items() if not offset_ns)
     done = set[str]()
-    for first in sorted(peers, key=lambda one: (-agreeing[one], _first_lead(cluster.logs[one]), one)):
+    for first in sorted(peers, key=lambda member: (-agreeing[member], _first_lead(cluster.logs[member]), member)):
         queue = [] if first in done else [first]
         done.add(first)
-        for one in queue:
-            for other in sorted(peers[one] - done):
-                known, log = cluster.logs[one], cluster.logs[other]
-                offset_ns, slack_ns = offsets[one, other]
+        for member in queue:
+            for other in sorted(peers[member] - done):
+                known, log = cluster.logs[member], cluster.logs[other]
+                offset_ns, slack_ns = offsets[member, other]
                 log.slack_ns = known.slack_ns + slack_ns
                 _shift(log, known.offset_ns + offset_ns)
                 cluster.remarks += _remarks(log, cluster.logs[first])
@@ -81,9 +81,9 @@ def _delays(cluster: ClusterLogs, coarse: set[str]) -> _Delays:
     return delays
 
 
-def _offset(delays: _Delays, one: str, other: str) -> tuple[int, int]:
+def _offset(delays: _Delays, member: str, other: str) -> tuple[int, int]:
     """Return how far the clock of `other` is ahead of that of `one`, and by how much that can be wrong."""
-    there, back = delays.get((one, other)), delays.get((other, one))
+    there, back = delays.get((member, other)), delays.get((other, member))
     if there and back:
         low_ns, high_ns = -min(back), min(there)
         if low_ns - _ROUNDING_NS <= 0 <= high_ns + _ROUNDING_NS:

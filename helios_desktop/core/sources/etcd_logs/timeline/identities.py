@@ -174,7 +174,7 @@ def _share_seconds(file: LogFile, parts: list[_Part]) -> None:
     for part in parts:
         part.written = merge_spans([(entry.at_ns // NS * NS,) * 2 for entry in part.entries], NS)
     if any(part.follows is None for part in parts[1:]) or any(
-        one.entries and other.entries[0].at_ns < one.entries[-1].at_ns - NS for one, other in pairwise(parts)
+        part.entries and other.entries[0].at_ns < part.entries[-1].at_ns - NS for part, other in pairwise(parts)
     ):
         return
     index = 0
@@ -326,11 +326,13 @@ def _distinct(names: dict[str, str], logs: dict[str, MemberLog], entries: list[L
     shared = set[str]()
     configs = {read_config(entry.line).members for entry in entries if entry.says is Says.CONFIG}
     for members in configs:
-        shared |= {name for name, count in Counter(names[one] for one in members).items() if count > 1}
+        shared |= {name for name, count in Counter(names[member] for member in members).items() if count > 1}
     ordered = sorted(logs.values(), key=lambda log: (names[log.member_id], log.covered[0]))
-    for one, other in pairwise(ordered):
-        if names[one.member_id] == names[other.member_id] and (not configs or other.covered[0][0] < one.covered[-1][1]):
-            shared.add(names[one.member_id])
+    for member_log, other in pairwise(ordered):
+        if names[member_log.member_id] == names[other.member_id] and (
+            not configs or other.covered[0][0] < member_log.covered[-1][1]
+        ):
+            shared.add(names[member_log.member_id])
     return {
         member_id: f"{name}-{as_id(member_id)[:6] or number}" if name in shared else name
         for number, (member_id, name) in enumerate(names.items(), 1)

@@ -59,14 +59,14 @@ class ClusterPast:
     def __init__(self, cluster: ClusterLogs) -> None:
         self.names = cluster.names
         self.timelines = {member: read_timeline(log) for member, log in cluster.logs.items()}
-        self._timers = next((one.timers for one in self.timelines.values() if one.timers), Timers())
+        self._timers = next((timeline.timers for timeline in self.timelines.values() if timeline.timers), Timers())
         setbacks = [found for timeline in self.timelines.values() for found in _setbacks(timeline)]
         self.setbacks = [(member, run, before) for member, run, before in setbacks if not _is_above(run, before)]
         self.clocks_set_back = sorted({self.name(member) for member, run, before in setbacks if _is_above(run, before)})
         self.reigns = self._reigns()
         self._reign_of = {stay: reign for reign in self.reigns for stay in reign.stays}
         self._configs = {member: _configs(timeline) for member, timeline in self.timelines.items()}
-        self._all_configs = sorted((one for own in self._configs.values() for one in own), key=lambda one: one[0])
+        self._all_configs = sorted((item for own in self._configs.values() for item in own), key=lambda item: item[0])
         self._first_config = self._guess_config()
         self._life: dict[str, list[int]] = defaultdict(list)
         for member, log in cluster.logs.items():
@@ -102,7 +102,7 @@ class ClusterPast:
     def config(self, member: str, at_ns: int) -> MemberIds:
         """Return the member list of a member at that time; if its log has none by then, that of the others."""
         for configs in (self._configs.get(member, []), self._all_configs):
-            if index := bisect_right(configs, at_ns, key=lambda one: one[0]):
+            if index := bisect_right(configs, at_ns, key=lambda item: item[0]):
                 return configs[index - 1][1]
         return self._first_config
 
@@ -123,7 +123,7 @@ class ClusterPast:
         edits = [edit for run in runs for edit in run.edits if edit.at_ns <= first_ns + DELAY_NS]
         added = {edit.peer for edit in edits if edit.says is Says.ADDED}
         earlier = {edit.peer for edit in edits if edit.says is Says.REMOVED}
-        earlier |= {one.peer for one in entries if one.says in {Says.ASKED, Says.LOST} and one.at_ns < first_ns}
+        earlier |= {entry.peer for entry in entries if entry.says in {Says.ASKED, Says.LOST} and entry.at_ns < first_ns}
         return MemberIds((first.voters | earlier) - added, first.learners - added)
 
     def _reigns(self) -> list[Reign]:

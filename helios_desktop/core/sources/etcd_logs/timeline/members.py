@@ -213,7 +213,9 @@ def _read_members(run: Run, entries: Sequence[LineEntry]) -> None:
             if not is_replayed:
                 # In etcd 3.5, the line about a promotion does not name the member.
                 before = run.changes[-1][1] if run.changes else run.config or config
-                run.edits += (replace(entry, says=Says.PROMOTED, peer=one) for one in before.learners & config.voters)
+                run.edits += (
+                    replace(entry, says=Says.PROMOTED, peer=learner) for learner in before.learners & config.voters
+                )
                 run.changes.append((entry, config))
             elif published is not None:
                 run.config = config
