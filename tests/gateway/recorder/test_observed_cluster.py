@@ -578,6 +578,7 @@ async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed
         assert not gateway.failed.is_set()
 
 
+@pytest.mark.slow  # it needs the extra `nats`
 async def test_cluster_that_fails_at_every_start_sends_an_alert(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
