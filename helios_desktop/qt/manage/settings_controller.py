@@ -37,6 +37,8 @@ class SettingsController:
         self._say = say
         self._reported_problem = ""
         self._notification_note = make_note(kind="problem")
+        self._notification_note.setParent(window)  # until the dialog takes it; without a parent it would be a window
+        self._notification_note.hide()
         self.notification_problem: Callable[[], str] = lambda: ""
         """Returns why this desktop shows no notifications; "" if it does."""
         self.dialog: SettingsDialog | None = None
