@@ -103,6 +103,7 @@ class Watched:
 async def watched(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Watched]:
     """A running monitor, whose first member is connected."""
     watched = Watched()
+    # The fake session has only the methods that the monitor calls here.
     monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
     async with in_background(watched.monitor.run(), "monitor"):
         await asyncio.sleep(0)
@@ -195,6 +196,7 @@ async def test_stop_just_after_a_member_sent_too_much_reports_no_error(monkeypat
     asyncio.get_running_loop().set_exception_handler(lambda _loop, context: errors.append(context))
     for turns in range(4):
         watched = Watched()
+        # The fake session has only the methods that the monitor calls here.
         monkeypatch.setitem(LIVE_SOURCES, "etcd", replace(ETCD, open_session=watched.open_session))  # type: ignore[arg-type]
         async with in_background(watched.monitor.run(), "monitor"):
             while not (watched.sessions and watched.sessions[0].is_running):  # noqa: ASYNC110 - a few turns
