@@ -14,11 +14,11 @@ from helios_desktop.core.model.report import MemberStatus, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
 DATA_LOSS_NS: Final = 600 * NS
-"""How long a loss is reported. Nothing can show that it is over."""
+"""How long a loss is reported. Our choice: nothing can show that the loss is over."""
 
 
 def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: ObserverState) -> bool:
-    """Return whether the term of the whole cluster fell: it is another one, or was restored from a copy."""
+    """Return whether the term of the whole cluster fell: the cluster was replaced, or restored from a copy."""
     term = after.report.present_term or 0
     # When its term fell, others may still have reported the old one.
     had_fallen = any(
@@ -46,7 +46,10 @@ def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
 
 
 def _stored(status: MemberStatus) -> int:
-    """Return how much the member has. A restarted one commits nothing until the first write, but its log is there."""
+    """Return the member's highest index.
+
+    After a restart, it commits nothing until the first write, but its log is there.
+    """
     return max(status.commit_index or 0, status.log_end or 0) if status.revision is None else status.revision
 
 

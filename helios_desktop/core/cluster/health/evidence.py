@@ -11,8 +11,8 @@ from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.model.report import Capabilities, Measurement, MemberStatus, ProvedCondition, Role
 from helios_desktop.core.model.timestamps import NS
 
-MEASUREMENT_VALID_NS: Final = 7 * NS // 2
-_STATUSES_UNTIL_FOUND: Final = 4
+MEASUREMENT_VALID_NS: Final = 7 * NS // 2  # our choice: metrics are read every 2 s, and can be late
+_STATUSES_UNTIL_FOUND: Final = 4  # our choice: other members are tried after the second status, plus a margin
 
 
 class PeerContact(Struct, frozen=True, gc=False):
@@ -129,7 +129,7 @@ class Evidence:
         return max(observer.steady_ns, 0 if restart is None else restart.at_ns) <= since_ns
 
     def missing_links(self, node: str) -> int:
-        """Return how many of its links to other members are proved to have been down lately."""
+        """Return how many of the member's links to other members are proved to have been down lately."""
         latest = next(reversed(self.measurements(node)), None)
         if latest is None or latest.links is None or latest.links_since_ns is None:
             return 0
@@ -138,7 +138,7 @@ class Evidence:
         return max(0, len(peers) - new - latest.links)
 
     def is_cut_off(self, node: str) -> bool:
-        """Return whether it misses all its links, or more than those to members that may be down."""
+        """Return whether the member misses all its links, or more than the links to members that may be down."""
         peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
         missing = self.missing_links(node)
         return missing > sum(not self.measurements(peer) for peer in peers) or 0 < missing == len(peers)

@@ -86,12 +86,12 @@ def _term(observer: ObserverState) -> int:
 
 
 def _count_later(term: int, voters: Mapping[str, ObserverState]) -> int:
-    """Return how many voters are in a later term. They never follow the leader of this one again."""
+    """Return how many voters are in a later term. They never follow the leader of `term` again."""
     return sum(_term(observer) > term for observer in voters.values()) if term else 0
 
 
 def _is_replaced(node: str, term: int, evidence: Evidence) -> bool:
-    """Return whether another member was leader in a later term. The old one may never learn that."""
+    """Return whether another member was leader in a later term. The old leader may never learn that."""
     last = next(reversed(evidence.state.leaderships), None)
     if last is None or last.leader == node or not term < (last.term or 0) <= (evidence.state.term or 0):
         return False

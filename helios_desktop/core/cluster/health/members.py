@@ -14,8 +14,8 @@ from helios_desktop.core.model.report import ListedMember, Role
 from helios_desktop.core.model.timestamps import NS
 
 KEPT_CHANGES_NS: Final = 600 * NS
-"""How long a change is remembered, and a member that was dropped without a quorum is still shown."""
-_MAX_CHANGES: Final = 200
+"""How long a change is kept, and a member dropped without a quorum is shown. Our choice: time to notice both."""
+_MAX_CHANGES: Final = 200  # our choice, to limit the size of the state
 _CHANGES: Final = ("added", "removed")
 
 Members = Mapping[str, ListedMember]
@@ -165,7 +165,7 @@ def _is_agreed(state: ClusterState, listed: Members) -> bool:
 
 
 def _drop(state: ClusterState, nodes: set[str]) -> tuple[ClusterState, set[str]]:
-    """Mark members as dropped. Returns those that have been for so long that they are removed."""
+    """Mark members as dropped. Returns the members that have been dropped for so long that they are removed."""
     dropped_ns = {change.node: change.at_ns for change in state.changes if change.kind == "dropped"}
     for node in sorted(nodes - dropped_ns.keys()):
         state = with_change(state, MemberChange("dropped", node, state.now_ns, state.now_ns))

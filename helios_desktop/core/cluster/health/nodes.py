@@ -13,9 +13,9 @@ from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.report import MemberReport
 
 SAME_PERIOD_NS: Final = 500_000_000
-"""Statuses that arrive this close together describe the same moment."""
+"""Statuses that arrive this close together describe the same moment. Our choice: half a polling period."""
 _UPTIME_DUE_NS: Final = 20_000_000_000
-"""A gateway sends the uptime every 10 s, and a new connection begins that period again."""
+"""Our choice of two periods: a gateway sends the uptime every 10 s, and a new connection starts over."""
 
 
 def collect_nodes(
@@ -68,7 +68,7 @@ def _may_have_restarted(report: MemberReport, roles: Sequence[RoleSpan]) -> bool
 def _lag(node: str, evidence: Evidence, of_leader: MemberReport) -> tuple[int | None, int | None]:
     """Return how many committed entries the member is missing, and when that was reported.
 
-    It follows from the leader's match index, or from a status of the member that is not older than the leader's.
+    The lag follows from the leader's match index, or from a status of the member that is not older than the leader's.
     """
     leader, own = evidence.status(of_leader.node or ""), evidence.status(node)
     if leader is None or leader.commit_index is None:

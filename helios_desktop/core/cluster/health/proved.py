@@ -19,7 +19,7 @@ from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import ProvedCondition, Role
 
 _MAX_OVERLAPPING: Final = 100
-"""An alarm can refuse writes for the time of many elections."""
+"""Our choice, with a wide margin: an alarm can refuse writes for the time of many elections."""
 
 
 def look_back(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:
@@ -94,7 +94,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
 
 
 def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:
-    """Return `ClusterState.outages`. One that lasts has no end yet, although the source knows it."""
+    """Return `ClusterState.outages`. An open outage has no end time, even if the source already knows the end."""
     known, now_ns = evidence.state.outages, evidence.now_ns
     present = {outage_key(outage): outage for outage in _present_outages(evidence)}
     if not present and all(outage.ended_ns is not None for outage in known[-_MAX_OVERLAPPING:]):

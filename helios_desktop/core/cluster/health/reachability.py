@@ -17,9 +17,9 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 
 _PEERS_REPORT_NS: Final = 8 * NS
-"""Within this time, peers that can report their contact with a member have done so."""
+"""Peers report their contact with a member within this time. Our choice: counting etcd's links takes 6 to 8 s."""
 _CONTACT_AGE_NS: Final = 2 * NS
-"""A contact can be this old when it is reported."""
+"""A contact can be this old when it is reported. Our choice: the period in which metrics are read."""
 _LEVELS: Final = {Reachability.REACHABLE: Health.HEALTHY, Reachability.UNKNOWN: Health.UNKNOWN}
 
 

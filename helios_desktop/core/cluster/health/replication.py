@@ -11,11 +11,11 @@ from helios_desktop.core.model.messages import Stats
 from helios_desktop.core.model.report import Role
 
 HIGH_LAG: Final = 1_000
-"""A lag of fewer entries is not worth mentioning."""
+"""A lag of fewer entries is not worth mentioning. Our choice of a round number."""
 IN_FLIGHT_LAG: Final = 10
-"""A member that is only this many entries behind has caught up: they are being sent."""
+"""A member that is only this many entries behind has caught up. Our choice: a few entries are always in flight."""
 SLOW_MS: Final = 100.0
-"""The heartbeat period of a Helios cluster. A round trip that takes longer delays the next one."""
+"""The heartbeat period of a Helios cluster. A round trip that takes longer delays the next heartbeat."""
 
 
 class LinkHealth(StrEnum):
@@ -98,7 +98,7 @@ def find_links(state: ClusterState) -> tuple[Link, ...]:
 def commit_latency_ms(state: ClusterState) -> float | None:
     """Return the median round trip that a write waits for: that to the slowest follower of the fastest majority.
 
-    None if too few followers have one.
+    None if too few followers have a known round trip.
     """
     health = state.health
     latencies = sorted(

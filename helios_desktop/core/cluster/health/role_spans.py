@@ -12,11 +12,11 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 
 MAX_ROLE_SPANS: Final = 500
-"""The maximum number of spans that are kept per node."""
+"""The maximum number of spans that are kept per node. Our choice, to limit the size of the state."""
 MAX_REMOVED: Final = 32
-"""The maximum number of removed nodes whose role history is kept. The one removed first is dropped first."""
+"""How many of the most recently removed nodes keep their role history. Our choice, to limit the state's size."""
 _CONFIRMED_WITHIN_NS: Final = 15 * NS
-"""If a member was unknown for longer, it may have worked meanwhile without the monitor seeing it."""
+"""Our choice: if a member was unknown for longer, it may have worked meanwhile without the monitor seeing it."""
 
 Spans = tuple[RoleSpan, ...]
 

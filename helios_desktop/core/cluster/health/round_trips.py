@@ -14,13 +14,13 @@ from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 
-_TIMES_FASTEST: Final = 4
+_TIMES_FASTEST: Final = 4  # our choice: relative to the link's best time, so that distance alone is not slow
 _ALWAYS_SLOW_MS: Final = 350.0
-"""A shorter round trip can be normal between continents. It only counts if the link has been much faster."""
+"""Our choice: a shorter round trip can be normal between continents, and only counts if the link was much faster."""
 LASTS_NS: Final = 5 * NS // 2
-"""Round trips are slow after this time, and requests work again after this time without a failure."""
+"""How long round trips must be slow, or requests must work again, to count. Our choice, to ignore single spikes."""
 _MIN_LOSSY: Final = 4
-"""A short cut has fewer intervals in which some requests work and some fail: those at its two ends."""
+"""Our choice: in a short cut, only the intervals at the two ends have both successful and failed requests."""
 
 
 class Interval(NamedTuple):
@@ -49,7 +49,7 @@ class Trouble(NamedTuple):
 
     @property
     def since_ns(self) -> int:
-        """The time of the last report before it."""
+        """The time of the last report before the trouble began."""
         return min(interval.since_ns for interval in self.intervals)
 
 
@@ -113,7 +113,7 @@ def failed_share(intervals: Sequence[Interval]) -> float:
 def find_trouble(
     evidence: Evidence, leader: str | None, links: Links, select: Callable[[Sequence[Interval]], Sequence[Interval]]
 ) -> Trouble | None:
-    """Return the links in which `select` finds intervals; None without any, and while it is open whose fault it is."""
+    """Return the links in which `select` finds intervals; None without any, and while the faulty end is unknown."""
     bad = {peer: found for peer, intervals in sorted(links.items()) if (found := select(intervals))}
     if leader is None or not bad:
         return None

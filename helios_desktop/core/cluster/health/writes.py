@@ -29,28 +29,28 @@ from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import MemberStatus, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
-_JITTER_NS: Final = NS // 5
+_JITTER_NS: Final = NS // 5  # our choice: statuses do not arrive exactly one period apart
 _BLOCKED_NS: Final = 2 * NS
-"""A member that has been without a leader or without progress for this long is blocked."""
-_STOPPED_NS: Final = 3 * NS
+"""A member without a leader or without progress for this long is blocked. Our choice, fitted to runs with faults."""
+_STOPPED_NS: Final = 3 * NS  # our choice, fitted to runs with faults on etcd 3.5 and 3.6
 _MAX_GAP_NS: Final = 30 * NS
-"""A cluster with fewer writes is idle between them."""
-_BUSY_GAP_NS: Final = 8 * NS // 5
+"""A cluster with longer gaps between writes is idle in the gaps. Our choice of a round number."""
+_BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write in every status, even if a status is late
 _SUSPICIOUS_NS: Final = 600 * NS
-"""For this long after regular writes have ceased, a cluster is not called idle without proof that nothing waits."""
-_KEPT_RISES: Final = 9
+"""For this long after regular writes end, "idle" needs proof that nothing waits. Our choice of a round number."""
+_KEPT_RISES: Final = 9  # our choice: enough to estimate the usual gap between writes
 _WARM_UP_NS: Final = 6 * NS
-"""Within this time, a member that has metrics has reported them twice."""
-_REQUEST_TIMEOUT_NS: Final = 8 * NS
+"""Within this time, a member that has metrics has reported them twice. Our choice: three periods of 2 s."""
+_REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqTimeout`), plus a margin
 _MIN_BACKLOG: Final = 5
-"""Fewer entries are only in flight."""
-_MIN_WAITING: Final = 3
-_MOSTLY: Final = 0.5
-_SLOW_WAIT_S: Final = 0.5
+"""Fewer entries are only in flight. Our choice, fitted to runs with faults."""
+_MIN_WAITING: Final = 3  # our choice: fewer pending writes are only in flight
+_MOSTLY: Final = 0.5  # our choice: a link is late if at least half of the requests fail
+_SLOW_WAIT_S: Final = 0.5  # our choice: a healthy write takes milliseconds
 BEYOND_DISTANCE_MS: Final = 500
 """No distance explains such a round trip. etcd's documentation gives 400 ms for the longest way around the world."""
-SLOW_SYNC_MS: Final = 250.0
-STARVED_MS: Final = 125.0
+SLOW_SYNC_MS: Final = 250.0  # our choice for the mean WAL sync, fitted to runs with slow disks
+STARVED_MS: Final = 125.0  # our choice: in our runs, members that lacked CPU time responded in 0.2 to 0.6 s
 
 
 class WriteVerdict(Struct, frozen=True, gc=False):
@@ -59,7 +59,7 @@ class WriteVerdict(Struct, frozen=True, gc=False):
     blocked:         the members that can apply no write, each with a phrase such as `has no leader`
     is_blocked_here: all members that respond are blocked, but the others could form a quorum
     troubled:        the members that take part, but whose clients' writes wait or fail
-    is_refused:      they are stopped because an alarm refuses them
+    is_refused:      writes are stopped because an alarm refuses them
     """
 
     writes: Writes = Writes.UNKNOWN
@@ -120,7 +120,7 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 
 
 def is_starved(evidence: Evidence, node: str) -> bool:
-    """Return whether its status and its metrics are both slow. A slow disk or an overload delays only one of them.
+    """Return whether a member's status and metrics are both slow. A slow disk or an overload delays only one of them.
 
     A monitor that is busy itself gets all responses late, so a small delay only counts beyond that of the others.
     """
@@ -132,7 +132,7 @@ def is_starved(evidence: Evidence, node: str) -> bool:
 
 
 def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
-    """Return how late its last statuses and its last metrics typically were; None if there are too few."""
+    """Return how late a member's last statuses and last metrics typically were; None if there are too few."""
     # More than half of the statuses must be late, because every second one competes with a request for metrics.
     statuses = [status.delay_ms for status in _statuses(evidence, node)[-6:] if status.delay_ms is not None]
     measurements = [measurement.delay_ms for measurement in evidence.measurements(node)[-3:]]
@@ -140,13 +140,13 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 
 
 def has_slow_syncs(evidence: Evidence, node: str) -> bool:
-    """Return whether its last syncs to the disk took so long that each write waits."""
+    """Return whether a member's last syncs to the disk took so long that each write waits."""
     found = [measurement.sync_ms for measurement in evidence.measurements(node)[-2:] if measurement.sync_ms is not None]
     return bool(found) and found[-1] >= SLOW_SYNC_MS
 
 
 def piles_up(evidence: Evidence, node: str) -> bool:
-    """Return whether the writes of its clients that wait need over a second, and do not get fewer."""
+    """Return whether the writes of a member's clients that wait need over a second, and do not get fewer."""
     pending = [measurement.pending for measurement in evidence.measurements(node)[-2:]]
     backlog = max(_MIN_BACKLOG, _applied_per_s(_statuses(evidence, node)[-3:]))
     return len(pending) == 2 and pending[1] >= max(backlog, pending[0] - 1)
@@ -164,7 +164,7 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
 
 
 def slow_wait_s(evidence: Evidence) -> float:
-    """Return from which wait on writes are slow. One through a follower needs two of the usual round trips anyway."""
+    """Return the wait from which writes are slow. A write through a follower needs two usual round trips anyway."""
     known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
     # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
     watched_ns = evidence.state.writes.since_ns + evidence.paced(2 * _WARM_UP_NS)
@@ -389,7 +389,10 @@ def _find_troubled(
 def update_outages(
     evidence: Evidence, leadership: Leadership, verdict: WriteVerdict, *, is_elected: bool
 ) -> tuple[Outage, ...]:
-    """Begin, extend or end an outage. `is_elected`: an election has just ended, so there was one, however short."""
+    """Begin, extend or end an outage.
+
+    `is_elected`: an election has just ended, so there was an outage, however short.
+    """
     outages = evidence.state.outages
     is_down = verdict.writes is Writes.STOPPED or verdict.is_blocked_here or leadership.exists is False
     is_leaderless = is_elected or (
@@ -444,7 +447,7 @@ def _is_crawling(outage: Outage, evidence: Evidence) -> bool:
 
 
 def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
-    """It began after the last proof that the cluster could write. If it wrote all the time, with its last write."""
+    """Return an outage that begins at the last proof that writes worked, or at the last write of a busy cluster."""
     state, now_ns = evidence.state, evidence.now_ns
     led_term = (state.leaderships[-1].term or 0) if state.leaderships else 0
     ended_ns = (state.outages[-1].ended_ns or 0) if state.outages else 0

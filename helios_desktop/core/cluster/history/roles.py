@@ -45,7 +45,7 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
 
     @property
     def duration_ns(self) -> int:
-        """How long it lasted."""
+        """How long the leadership lasted."""
         return self.until_ns - self.since_ns
 
 

@@ -98,7 +98,7 @@ class SeriesKey(Struct, frozen=True, order=True):
 
     @property
     def is_bound(self) -> bool:
-        """Whether it is the minimum or the maximum beside an average. Its graph is read by the average."""
+        """Whether the series is the minimum or the maximum beside an average. Its graph is read by the average."""
         return self.kind == "rpc_range" and self.stat != "avg"
 
 

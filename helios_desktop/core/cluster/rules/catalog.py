@@ -17,7 +17,7 @@ MODULES: Final[Mapping[str, ModuleType]] = {
 """The file of each rule, by the name of the rule. Its docstring says when the rule fires."""
 _FOUND: Final[list[Rule]] = [module.RULE for module in MODULES.values()]
 RULES: Final[Mapping[str, Rule]] = {rule.name: rule for rule in sorted(_FOUND, key=lambda rule: rule.rank)}
-"""By name, in the order of their ranks."""
+"""The rules by name, in the order of their ranks."""
 GRAPHS: Final[Mapping[str, Graph]] = {
     graph.key: graph for rule in RULES.values() for graph in rule.graphs if isinstance(graph, Graph)
 }

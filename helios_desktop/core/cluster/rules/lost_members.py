@@ -14,11 +14,11 @@ from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 
 JUST_NOW_NS: Final = 3 * NS
-"""For this long, a restart is a finding."""
+"""For this long, a restart is a finding. Our choice: a few polling periods."""
 SETTLED_NS: Final = 7 * NS
-"""After this time without a report, none is merely late."""
+"""After this time, a missing report is not merely late. Our choice: several polling periods."""
 AT_ONCE_NS: Final = 3 * NS
-"""Members that are known to be lost further apart than this were not lost by one event."""
+"""Our choice: members that are known to be lost further apart than this were not lost by one event."""
 
 
 def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:

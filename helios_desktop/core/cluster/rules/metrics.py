@@ -9,11 +9,11 @@ from helios_desktop.core.model.report import Alarm, Measurement, MemberReport, M
 from helios_desktop.core.model.timestamps import NS
 
 STANDS_NS: Final = 7 * NS // 2
-"""Two intervals between measurements, which can be a little short."""
+"""Our choice: two intervals between measurements, which can be a little short."""
 PROMPT_MS: Final = 1_000
-"""A process that responds later may have been paused, which explains whatever it did not do."""
+"""Our choice: a process that responds later may have been paused, which explains whatever it did not do."""
 NEARLY_FULL: Final = 0.8
-"""A database that has reached this share of its quota is nearly full."""
+"""A database is nearly full from this share of its quota. Our choice, to warn before etcd's mixin does at 95 %."""
 
 
 def measured_members(facts: Facts) -> Iterator[tuple[str, MemberReport]]:
@@ -33,7 +33,7 @@ def streak(report: MemberReport, holds: Callable[[Measurement], object]) -> list
 
 
 def start_ns(measurements: Sequence[Measurement]) -> int:
-    """Return when the time began that these successive measurements cover. There must be one."""
+    """Return when the time began that these successive measurements cover. `measurements` must not be empty."""
     return measurements[0].since_ns or measurements[0].at_ns
 
 

@@ -6,7 +6,7 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.report import Usage
 
-_PARTS: Final = 3
+_PARTS: Final = 3  # our choice: the fewest parts that distinguish a steady rise from a single step
 
 
 class SteadyRise(NamedTuple):
@@ -20,7 +20,7 @@ class SteadyRise(NamedTuple):
 def steady_rise(trend: Sequence[Usage], value: Callable[[Usage], int | None], span_ns: int) -> SteadyRise | None:
     """Return the rise in the last `span_ns`, if both the lowest and the highest value rose from each third to the next.
 
-    Returns None if it did not, or if not all of that time is known.
+    Returns None if the values did not rise, or if not all of that time is known.
     """
     if not trend or trend[-1].at_ns - trend[0].at_ns < span_ns:
         return None

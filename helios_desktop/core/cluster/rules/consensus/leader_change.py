@@ -13,7 +13,7 @@ from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 
-_RECENT_NS: Final = 7 * NS
+_RECENT_NS: Final = 7 * NS  # our choice: the pause of the writes begins seconds before the election
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -44,7 +44,7 @@ def _voters(report: MemberReport) -> set[str]:
 
 
 def _has_majority(facts: Facts, leader: str, since_ns: int) -> bool:
-    """Return whether a majority of its own list has followed it since then. An old leader that is cut off has none."""
+    """Return whether a majority of a leader's own list has followed it since then. A cut-off leader has none."""
     report, contacts = facts.evidence.valid[leader].report, facts.evidence.contacts(leader)
     commits = {status.commit_index for status in report.statuses if status.after_ns > since_ns}
     following = {leader} | {

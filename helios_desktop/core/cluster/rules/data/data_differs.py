@@ -15,7 +15,7 @@ from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 
 _CONFIRMATIONS: Final = 3
-"""A member reads its revision before its indices, so that a single one can be too low."""
+"""Our choice, without false alarms in our runs. etcd reads the revision before the indices, so it can be too low."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

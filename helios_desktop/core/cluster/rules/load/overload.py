@@ -11,7 +11,7 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, i
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
 
-_FAST_SYNC_MS: Final = 50
+_FAST_SYNC_MS: Final = 50  # our choice, fitted to runs with faults: with slower syncs, the disk may be the cause
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

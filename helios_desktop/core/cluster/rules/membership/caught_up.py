@@ -12,7 +12,7 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 
 CAUGHT_UP_NS: Final = 60 * NS
-"""Many tools promote a learner by themselves, so that is only suggested after this time."""
+"""When a promotion is suggested. Our choice: many tools promote a learner by themselves, and need time for that."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

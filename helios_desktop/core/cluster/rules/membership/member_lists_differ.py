@@ -11,7 +11,7 @@ from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 
 _GRACE_NS: Final = 6 * NS
-"""A member list can be requested less often than the status."""
+"""Our choice: a member list can be requested less often than the status."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -13,7 +13,7 @@ from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 
 _UPGRADE_NS: Final = 3_600 * NS
-"""An upgrade restarts the next member within this time, even if it first drains and reboots the machine."""
+"""Our choice: an upgrade restarts the next member within this time, even if it drains and reboots the machine."""
 _VERSION: Final = re.compile(r"v?([0-9]{1,9})\.([0-9]{1,9})\.([0-9]{1,9})")
 
 

@@ -12,7 +12,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 
 _START_NS: Final = 15 * NS
-"""A normal start takes less."""
+"""Our choice: a normal start takes less time."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

@@ -16,10 +16,10 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.report import Measurement, MemberReport
 from helios_desktop.core.model.timestamps import NS
 
-_LONG_STEP_MS: Final = 250
-_MIN_BLOCKED_MS: Final = 2_000
-_BEFORE_NS: Final = 3 * NS
-_SLOW_SYNC_MS: Final = 100
+_LONG_STEP_MS: Final = 250  # our choice: writes pass between shorter steps
+_MIN_BLOCKED_MS: Final = 2_000  # our choice: as long as a member must stand still to count as blocked
+_BEFORE_NS: Final = 3 * NS  # our choice: more than one period of the metrics, so that the order is known
+_SLOW_SYNC_MS: Final = 100  # our choice: with slower syncs, the disk explains the long steps
 _SLOW_ANYWAY: Final = ("overload", "slow_disk", "not_applying")
 
 

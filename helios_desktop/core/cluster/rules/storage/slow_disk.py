@@ -18,9 +18,9 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
 MIN_SLOW_WRITES: Final = 3
-"""A single slow write can also come from a process that was frozen."""
+"""Our choice: a single slow write can also come from a process that was frozen."""
 _LASTS_NS: Final = 8 * NS
-"""It is over when the writes have been fast for this time."""
+"""A disk is no longer slow after this time of fast writes. Our choice, so that the finding does not flap."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

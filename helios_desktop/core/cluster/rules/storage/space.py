@@ -27,13 +27,13 @@ _MINUTE_NS: Final = 60 * NS
 _HOUR_NS: Final = 60 * _MINUTE_NS
 _DAY_NS: Final = 24 * _HOUR_NS
 _LONG_NS: Final = 15 * _MINUTE_NS
-"""Each third of it has one of Kubernetes' compactions."""
+"""Our choice: Kubernetes compacts every 5 min by default, so each third of this time has a compaction."""
 _HORIZONS_NS: Final = {_LONG_NS: 4 * _HOUR_NS, 3 * _MINUTE_NS: 30 * _MINUTE_NS, 30 * NS: 3 * _MINUTE_NS}
-"""By the time for which a growth has lasted: how far ahead it counts."""
-_MAX_FORECAST_NS: Final = 60 * _DAY_NS
+"""How far ahead a growth counts, by its duration. 4 h is as in etcd's mixin; the rest is our choice, for floods."""
+_MAX_FORECAST_NS: Final = 60 * _DAY_NS  # our choice: minutes of growth say little about later months
 _ENOUGH_SPACE: Final = 0.75
-"""Below this share, it is no longer nearly full."""
-_URGENT_PERCENT: Final = 95
+"""Below this share, a database is no longer nearly full. Our choice: below `NEARLY_FULL`, to prevent flapping."""
+_URGENT_PERCENT: Final = 95  # as in `etcdDatabaseQuotaLowSpace` of etcd's mixin
 _ROOT_CAUSES: Final = ("key_flood", "no_compaction")
 _CAUSES: Final = (*_ROOT_CAUSES, "low_space", "filling_up")
 
@@ -72,7 +72,7 @@ REMEDIES: Final = {
     HISTORY: (*FREE_SPACE, COMPACT_REGULARLY),
     GAPS: (_BACK_UP, _DEFRAGMENT),
 }
-"""By the kind of `SpaceUse`."""
+"""The remedies, by the kind of `SpaceUse`."""
 CHECK_SIZES: Final = Step("Check how large the databases are now.", "", "{etcdctl} endpoint status --cluster -w table")
 
 

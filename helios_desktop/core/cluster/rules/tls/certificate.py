@@ -10,8 +10,8 @@ from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 
-EXPIRES_DAYS: Final = 30
-URGENT_DAYS: Final = 7
+EXPIRES_DAYS: Final = 30  # our choice: time to plan a renewal
+URGENT_DAYS: Final = 7  # our choice: the renewal cannot wait for another week
 _DAY_NS: Final = 86_400 * NS
 
 
