@@ -75,7 +75,7 @@ __all__ = [
 
 MAX_WAITING: Final = 10_000
 SETTLE_S: Final = 3.0
-"""How long `connect` waits for the other members after the first status. Without them, the health is unknown."""
+"""Seconds that `connect` waits for the other members after the first status. Without them, the health is unknown."""
 
 
 class ConnectError(Exception):
@@ -91,12 +91,12 @@ class Cluster:
 
     @property
     def name(self) -> str:
-        """As in the list of saved clusters, or at the gateway that serves it; otherwise its address."""
+        """The name as in the list of saved clusters, or at the gateway that serves it; otherwise its address."""
         return self._monitor.config.name
 
     @property
     def health(self) -> ClusterHealth:
-        """The current health: headline, writes, leader, term, members, and the reasons."""
+        """The current health by the members' reports: headline, writes, leader, term, members, and the reasons."""
         return assess(self._monitor.state, self._monitor.now_ns())
 
     async def events(self) -> AsyncIterator[Event]:
@@ -129,7 +129,7 @@ class Cluster:
     async def incidents(self) -> AsyncIterator[Incident]:
         """Yield each incident when it begins, changes or is resolved. Active incidents come first.
 
-        All versions of one incident have the same `key`.
+        All versions of one incident have the same `key`. Times are in nanoseconds since the epoch.
         """
         for incident in self._monitor.state.open_incidents:
             yield incident
@@ -160,8 +160,8 @@ async def connect(
 
     source:            an address like ssh://cp1, several separated by commas, or the name of a saved cluster, whose
                        login is used
-    password, token:   one of them, if the cluster needs a login
-    ca_file, cert_file, key_file: PEM files for TLS. If they are renewed, the new ones are used
+    password, token:   either of the two, if the cluster needs a login
+    ca_file, cert_file, key_file: PEM files for TLS. If they are renewed, the new files are used
     insecure_skip_tls_verify: accept any certificate, so that anyone on the network path can pose as the cluster
     metrics_port:      where the members of etcd have their metrics, 0 to try the usual ports
     jump_host:         reach ssh:// through this host, as with `ssh -J`
@@ -169,7 +169,7 @@ async def connect(
     ask:               answers the questions of SSH (a new host key, a passphrase, a password), and gives a missing
                        password. Without it, a connection that needs an answer fails
 
-    Raises `ConnectError`.
+    Raises `ConnectError` if the cluster cannot be watched.
     """
     options = SourceOptions(
         name=source,

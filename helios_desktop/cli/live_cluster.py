@@ -159,7 +159,7 @@ class Watch:
 
     @property
     def has_seen_outage(self) -> bool:
-        """Whether it has started during an outage, and found nothing that the user must fix."""
+        """Whether the watch has started during an outage, and found nothing that the user must fix."""
         return self._first_connection.outage is not None and self._first_connection.failure is None
 
     def stop(self, result: CommandResult) -> None:

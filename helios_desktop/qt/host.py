@@ -23,7 +23,7 @@ class AppInterface(Protocol):
 
     @property
     def secrets(self) -> Secrets:
-        """Their passwords and tokens."""
+        """The saved clusters' passwords and tokens."""
 
     @property
     def settings(self) -> LiveSettings:

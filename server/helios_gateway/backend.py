@@ -110,7 +110,7 @@ class SharedMessage:
 
 @dataclass(frozen=True, slots=True)
 class StreamChanged:
-    """Further `SharedMessage`s are those of another stream, after the one with this number."""
+    """Further `SharedMessage`s are those of another stream, after the message with this number."""
 
     stream: str
     number: int

@@ -205,7 +205,11 @@ def _line_blocks(path: Path, options: TailOptions, out: TextIO, *, colour: bool)
             # Without a filter, messages without any event are written as well.
             blocks = reader.observations() if options.events == EVERYTHING else _observations_of_events(reader)
             for observations in blocks:
-                yield [raw_line(each, is_terminal=out.isatty()) for each in observations if is_message(each)]
+                yield [
+                    raw_line(observation, is_terminal=out.isatty())
+                    for observation in observations
+                    if is_message(observation)
+                ]
         else:
             format_line = line_formatter(out, as_json=options.as_json, colour=colour)
             for events in reader.events():

@@ -244,7 +244,7 @@ def _text_panel(moment: Moment, choices: Choices, width: int) -> tuple[str, list
 
 
 def _key_bar(keys: Sequence[tuple[str, str]], width: int) -> Content:
-    """Return the keys. Those for which there is no room are only in the help."""
+    """Return the keys. Keys for which there is no room are only in the help."""
     roomy = line(*(line(" ", (f" {key} ", f"{STRONG} {RAISED}"), (f" {what} ", QUIET)) for key, what in keys))
     for spare in ("Range", "Pause", "Events"):
         if sum(len(f" {key} {what} ") for key, what in keys) > width:

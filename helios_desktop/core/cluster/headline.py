@@ -80,7 +80,7 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
                 text = (
                     f"The member is not accepting new clients. {limit} Find the client that has the most connections."
                 )
-            names.setdefault(" ".join(found.text for found in observer.report.conditions) or text, []).append(
+            names.setdefault(" ".join(condition.text for condition in observer.report.conditions) or text, []).append(
                 observer.name
             )
     sentences = [f"{members_text(those)}: {text}" for text, those in names.items()][:_MAX_CAUSES]
@@ -196,7 +196,7 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
 def _without_problem(facts: Facts, tolerance: int | None) -> Summary:
     """The cluster is only healthy if that is proved."""
     state, evidence, leadership = facts.state, facts.evidence, facts.leadership
-    if any(not known.value.node and not known.value.is_confirmed for known in state.data_losses):
+    if any(not loss.value.node and not loss.value.is_confirmed for loss in state.data_losses):
         text = "The cluster reports less data than before. The next reports will show whether it is lost."
         return Summary(Health.UNKNOWN, "Data may be lost", text)
     if not evidence.valid:

@@ -271,7 +271,10 @@ class _Removal:
 
 
 class Trash:
-    """Removes saved clusters so that it can be undone. Their secrets stay in memory for that, and nowhere else."""
+    """Removes saved clusters so that the removal can be undone.
+
+    Their secrets stay in memory for that, and nowhere else.
+    """
 
     def __init__(self, saved_clusters: SavedClusters, secrets: Secrets) -> None:
         self._saved_clusters = saved_clusters

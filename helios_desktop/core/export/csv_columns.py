@@ -61,7 +61,7 @@ def csv_line(event: Event, zone: tzinfo | None) -> str:
     seconds, fraction = divmod(event.at_ns, NS)
     time = datetime.fromtimestamp(seconds, UTC).astimezone(zone).isoformat()
     row = _Row(event, f"{time[:19]}.{fraction:09d}{'Z' if zone is UTC else time[19:]}", *event_data(event))
-    return table_line(cell(row) for cell in CSV_COLUMNS.values())
+    return table_line(column(row) for column in CSV_COLUMNS.values())
 
 
 def table_line(cells: Iterable[str], delimiter: str = ",") -> str:

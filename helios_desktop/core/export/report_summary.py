@@ -53,12 +53,12 @@ class ReportedIncident(NamedTuple):
 
     @property
     def end_ns(self) -> int:
-        """When it was over, or the end of its session."""
+        """When the incident was over, or the end of its session."""
         return self.incident.until_ns or self.session.until_ns
 
     @property
     def is_disturbance(self) -> bool:
-        """Whether it disturbed the cluster, unlike a certificate that expires, for example."""
+        """Whether the incident disturbed the cluster, unlike a certificate that expires, for example."""
         return self.incident.cause in RULES and RULES[self.incident.cause].scope is not Scope.CONDITION
 
 

@@ -24,7 +24,7 @@ class Span(NamedTuple):
 
     @property
     def length_ns(self) -> int:
-        """How long it was recorded."""
+        """How long the span was recorded."""
         return max(0, self.end_ns - self.begin_ns)
 
 

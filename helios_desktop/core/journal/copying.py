@@ -24,7 +24,7 @@ _EVENTS_PER_STEP: Final = 1_000
 
 @dataclass(frozen=True)
 class Within:
-    """The time range [since_ns, until_ns). None means that there is no limit."""
+    """The time range [since_ns, until_ns), in nanoseconds since the epoch. None means that there is no limit."""
 
     since_ns: int | None = None
     until_ns: int | None = None
@@ -65,7 +65,7 @@ class TimeSlice:
 
     @property
     def clock_change_ns(self) -> int | None:
-        """By how much the clock was set before it, if its run began because of that."""
+        """By how much the clock was set before the slice, if its run began because of that."""
         return self.run.clock_change_ns if self.first_seq == self.run.first_seq else None
 
 

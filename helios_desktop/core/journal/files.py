@@ -168,7 +168,7 @@ class Progress:
         self._is_cancelled = is_cancelled
 
     def advance(self, count: int) -> None:
-        """Report that `count` more steps are done."""
+        """Report that `count` more steps are done. Raises `CancelledError` if the work was cancelled."""
         if self._is_cancelled():
             raise CancelledError
         self.done += count

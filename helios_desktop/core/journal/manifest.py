@@ -17,7 +17,7 @@ from helios_desktop.core.model.observation import Int64
 from helios_desktop.core.model.timestamps import NS
 
 MANIFEST: Final = "manifest"
-"""Its key in `meta`. A journal has no manifest, because it grows."""
+"""The manifest's key in `meta`. A journal has no manifest, because it grows."""
 
 BETWEEN_RUNS: Final = "not recording"
 """The reason of a gap between two runs. Programs read it, so it never changes."""

@@ -30,7 +30,7 @@ class Note(Struct, frozen=True, gc=False):
 
 
 class PutNote(Struct, frozen=True, gc=False):
-    """Save a note. It replaces the one with the same id."""
+    """Save a note. It replaces the note with the same id."""
 
     note: Note
 

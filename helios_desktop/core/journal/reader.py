@@ -86,7 +86,7 @@ class SampleRow:
 
 @dataclass(frozen=True)
 class Extent:
-    """How much there is, and its time range. The times are None if there is nothing."""
+    """How much a journal contains, and its time range. The times are None if there is nothing."""
 
     observations: int
     events: int
@@ -181,7 +181,7 @@ class JournalReader:
         return 0 if chunk is None else chunk.end_event
 
     def rows(self, numbers: Iterable[int]) -> dict[int, JournalRow]:
-        """Return the rows of these events by number. Deleted ones are missing."""
+        """Return the rows of these events by number. Deleted events are missing."""
         return {stored.id: stored.row() for stored in sorted(self._find_events(numbers), key=lambda event: event.id)}
 
     def event(self, number: int) -> Event | None:
@@ -189,7 +189,7 @@ class JournalReader:
         return next((stored.event() for stored in self._find_events((number,))), None)
 
     def notable_events(self, where: str, *values: object, is_backwards: bool = False) -> Iterator[StoredEvent]:
-        """Yield the rows of `event` that meet an SQL condition, in order of their numbers."""
+        """Yield the rows of `event` that meet an SQL condition, by number. Raises `DamagedError`."""
         select = f"SELECT {EVENT_COLUMNS} FROM event WHERE {where} ORDER BY id {'DESC' if is_backwards else ''}"  # noqa: S608 - ours
         characters = max_characters = 0
         for row in self._connection.execute(select, values):
@@ -216,11 +216,14 @@ class JournalReader:
     # Observations
 
     def observation(self, seq: int) -> Observation | None:
-        """Return the observation with this number."""
+        """Return the observation with this number, None if there is none."""
         return next((observation for _seq, observation in self.observations(seq - 1, seq)), None)
 
     def observations(self, after: int = 0, until: int = LAST) -> Iterator[tuple[int, Observation]]:
-        """Yield the observations with numbers in (after, until], in order, with their numbers."""
+        """Yield the observations with numbers in (after, until], in order, with their numbers.
+
+        Raises `DamagedError`.
+        """
         while after < until:
             with self.snapshot():
                 chunk = self.last_chunk("first_seq <= ?", after + 1)
@@ -237,7 +240,7 @@ class JournalReader:
             after = chunk.last_seq
 
     def seq_at(self, at_ns: int) -> int:
-        """Return the number of the last observation until that time, 0 if there is none."""
+        """Return the number of the last observation until `at_ns`, 0 if there is none."""
         with self.snapshot():
             chunk = self.last_chunk("first_ns <= ?", at_ns)
             if chunk is None:
@@ -325,7 +328,7 @@ class JournalReader:
         return min(chunk.first_ns for chunk in firsts if chunk is not None), last.last_ns
 
     def extent(self) -> Extent:
-        """Return how much there is."""
+        """Return how much the file contains, and its time range."""
         with self.snapshot():
             chunks, span_ns = self.chunks(), self.span_ns()
         observations = sum(chunk.last_seq - chunk.first_seq + 1 for chunk in chunks)

@@ -130,7 +130,7 @@ class Recorder:
         self._queue.put_run(run, checkpoint)
 
     def put_note(self, note: Note) -> None:
-        """Save a note. It replaces the one with the same id."""
+        """Save a note. It replaces the note with the same id."""
         self._queue.put_note(PutNote(note))
 
     def remove_note(self, note_id: int) -> None:
@@ -154,7 +154,7 @@ class Recorder:
 
 
 def add_note(path: Path, note: Note) -> None:
-    """Save a note. It replaces the one with the same id. Waits up to `BUSY_S` for a writer. Raises `RecordingError`."""
+    """Save a note. It replaces a note with the same id. Waits up to `BUSY_S` for a writer. Raises `RecordingError`."""
     with _writing(path) as connection:
         notes.put(connection, note)
 

@@ -55,7 +55,7 @@ _kept_bytes: Final[dict[Path, int]] = {}
 class Segment:
     """Observations with numbers in (after_seq, until_seq].
 
-    has_checkpoint: it begins at a checkpoint, otherwise at the start of a run
+    has_checkpoint: the segment begins at a checkpoint, otherwise at the start of a run
     ends_run:       the next segment belongs to another run, which may have begun much later
     share:          its part of all observations in the file, from 0 to 1
     has_note:       there is a note in it or near it

@@ -272,12 +272,12 @@ class Event(Struct, frozen=True, gc=False):
 
     @property
     def is_derived(self) -> bool:
-        """Whether it was inferred, and no server reported it."""
+        """Whether the event was inferred, and no server reported it."""
         return bool(self.evidence) and not self.is_pushed
 
     @property
     def severity(self) -> Severity:
-        """The severity of its type."""
+        """The severity of the event's type."""
         return severity_of(self.type)
 
 

@@ -223,7 +223,7 @@ EVENT_TYPES: Final[dict[str, EventType]] = {
         "If this happens again, check the time synchronisation of that machine.",
     ),
 }
-"""By name. The messages of the documented API come first, in its order."""
+"""The event types by name. The messages of the documented API come first, in its order."""
 _UNKNOWN_TYPE: Final = EventType(
     Severity.NOTICE,
     "A message of a type that this version does not know; it is kept unchanged. "

@@ -65,7 +65,7 @@ class Reason(Struct, frozen=True, gc=False):
 
     @property
     def at_ns(self) -> int | None:
-        """When it was last reported."""
+        """When the reason was last reported."""
         return None if self.evidence is None else self.evidence.received_ns
 
 
@@ -93,7 +93,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
     @property
     def is_lost(self) -> bool:
-        """Whether it takes no part in the cluster."""
+        """Whether the member takes no part in the cluster."""
         return self.reachability in LOST
 
     @property

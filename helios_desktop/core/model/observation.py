@@ -261,7 +261,7 @@ def clock_change(observation: Observation) -> ClockChange | None:
 
 
 def as_quoted(observation: Observation, names: Mapping[str, str]) -> Observation:
-    """Return it with only what the server said. For `names`, see `log_line_text`.
+    """Return the observation with only what the server said. For `names`, see `log_line_text`.
 
     The observation of a log line also has our conclusion, and the time of that: the line of a restart can show a stop.
     """

@@ -82,7 +82,7 @@ class Sourced(Struct, Generic[T], frozen=True, gc=False):
 
     @property
     def at_ns(self) -> int:
-        """When it was received."""
+        """When the value was received."""
         return self.observation.received_ns
 
 
@@ -299,7 +299,7 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
 
     @property
     def is_at_file_limit(self) -> bool:
-        """Whether it has no files left for new clients. Those that are connected go on."""
+        """Whether the member has no files left for new clients. Connected clients go on."""
         return self.open_files is not None and 0 < (self.max_open_files or 0) <= self.open_files + RESERVED_FILES
 
 

@@ -12,6 +12,6 @@ CHANGE_PAUSE_NS: Final = 20 * NS
 """Changes of the member list that follow each other within this time belong together."""
 CRASH_LOOP_NS: Final = 300 * NS
 CRASH_LOOP_RESTARTS: Final = 3
-"""So many restarts of one member within `CRASH_LOOP_NS` are no maintenance."""
+"""This many restarts of a member within `CRASH_LOOP_NS` are a crash loop. Our choice: maintenance needs fewer."""
 FLAPPING_NS: Final = 60 * NS
 FLAPPING_ELECTIONS: Final = 3

@@ -103,7 +103,7 @@ def parse_duration(text: str) -> int | None:
 
 
 def _in_range(duration_ns: int) -> int | None:
-    """Return None if it exceeds Go's int64. A hostile text could contain a number that is too long to be printed."""
+    """Return None if the duration exceeds Go's int64. A hostile text could contain a number too long to print."""
     return duration_ns if -(1 << 63) <= duration_ns < 1 << 63 else None
 
 

@@ -15,7 +15,7 @@ MAX_FOUND_SESSIONS: Final = 16
 """The sessions that member lists can open. Each has its own limits, and one server can pose as many members."""
 NEW_SESSIONS_PER_MINUTE: Final = 2 * MAX_FOUND_SESSIONS
 TRIES_PER_MINUTE: Final = 200
-"""Connections that find out which of its addresses leads to a member."""
+"""Maximum number of connections that find out which address leads to a member."""
 _LINE_BYTES: Final = 100
 _ROW_BYTES: Final = 400
 """About what the journal stores for an observation and for an event, apart from the texts."""
@@ -43,7 +43,7 @@ class Allowance:
 
     @property
     def pause_s(self) -> float:
-        """How long to spend nothing after exceeding it, so that the average is within it: at least a minute."""
+        """How long to spend nothing after exceeding the allowance, so that the average fits: at least a minute."""
         return max(1.0, self._spent / self.per_minute) * MINUTE_NS / NS
 
 

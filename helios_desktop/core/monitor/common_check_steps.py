@@ -44,7 +44,7 @@ from helios_desktop.core.sources.source import GatewaySession, MemberSource, Ses
 from helios_desktop.core.system.tasks import in_background
 
 METRICS_WITHIN_S: Final = 6.0
-"""They are read every two seconds, and several ports may have to be tried."""
+"""Metrics are read every two seconds, and several ports may have to be tried."""
 REASON_WITHIN_S: Final = 10.0
 """The log is read after the second status that fails."""
 CONNECTED_WITHIN_S: Final = 60.0

@@ -30,7 +30,7 @@ _MAX_BYTES: Final = 1024 * 1024
 _SOCKET_STARTS: Final = ("/", "@")
 """The relative path of a socket can look like a host and a port."""
 _Members = Annotated[dict[str, Identity], msgspec.Meta(max_length=MAX_MEMBERS)]
-"""By the name of their observer. It has no scheme, so a file cannot turn off TLS or choose another source."""
+"""The members by observer name. A name has no scheme, so a file cannot turn off TLS or choose another source."""
 
 _log = logging.getLogger(__name__)
 

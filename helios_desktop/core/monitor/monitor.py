@@ -348,7 +348,7 @@ class Monitor:
         self._failing = self._failing or self._group.create_task(_raise(error))
 
     def _fold(self, observations: Sequence[Observation]) -> list[RecordedObservation]:
-        """Fold observations. One that raises an exception is left out, if its session can be restarted."""
+        """Fold observations. An observation that raises an exception is left out, if its session can be restarted."""
         applied: list[RecordedObservation] = []
         for observation in observations:
             try:

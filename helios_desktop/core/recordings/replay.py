@@ -125,7 +125,7 @@ class Replay:
         return self._playing is not None
 
     def now_ns(self) -> int:
-        """Return the time that is shown."""
+        """Return the time that is shown, in nanoseconds since the epoch."""
         return self._at_ns
 
     def listen(self, listener: Listener) -> Callable[[], None]:

@@ -124,7 +124,7 @@ _LAYOUTS: Final = {
     POD: Distribution("", "", "", "", log_files="/var/log/pods/*/etcd/*.log*"),
 }
 _UNITS: Final = {"k3s-server": "k3s", "k0s": "k0scontroller", "microk8s.daemon-etcd": "snap.microk8s.daemon-etcd"}
-"""By the name of the program in the journal, if that is another one."""
+"""The units by the name of the program in the journal, if the two names differ."""
 
 
 def layout_of(program: str) -> str:
@@ -140,7 +140,7 @@ def programs_of_layout(capabilities: Capabilities, period: str) -> dict[str, str
 
 def programs_of(ca_file: str, period: str, *, needs_sudo: bool) -> dict[str, str]:
     """Return `Reader.programs` for the distribution that has this CA file, or else for etcd under systemd."""
-    found = next((known for known in DISTRIBUTIONS if known.ca_file == ca_file), _PACKAGE)
+    found = next((distribution for distribution in DISTRIBUTIONS if distribution.ca_file == ca_file), _PACKAGE)
     return _programs(found, period, needs_sudo=needs_sudo)
 
 

@@ -12,14 +12,14 @@ from helios_desktop.core.sources.source import LiveSource, Source
 
 SOURCES: Final[dict[str, Source]] = {source.name: source for source in (HELIOS, ETCD, ETCD_LOGS)}
 LIVE_SOURCES: Final = {name: source for name, source in SOURCES.items() if isinstance(source, LiveSource)}
-"""By `Address.source`."""
+"""The live sources by `Address.source`."""
 
 read_frame: Final = decode
 """Decodes the text of a frame. Frames do not name their source, so only one source can push messages."""
 
 
 def is_message(observation: Observation) -> bool:
-    """Return whether it is a message of the cluster: a frame, or a response of a source that pushes none."""
+    """Return whether the observation is a cluster's message: a frame, or a response of a source that pushes none."""
     if observation.kind is Kind.REST:
         return observation.source.partition("?")[0] not in BODY_TYPES
     return observation.kind in {Kind.FRAME, Kind.LOG}

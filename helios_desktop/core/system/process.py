@@ -10,7 +10,7 @@ from collections.abc import MutableMapping
 from typing import Final
 
 _SECRET_VARIABLE: Final = re.compile(r"(HELIOS|ETCD|ETCDCTL|NATS)_(\w+_)?(PASSWORD|TOKEN)|ETCDCTL_USER")
-"""Also those of related tools, which this program does not read. ETCDCTL_USER can be `name:password`."""
+"""Also matches variables of related tools, which this program does not read. ETCDCTL_USER can be `name:password`."""
 
 
 def take_secrets(environment: MutableMapping[str, str]) -> dict[str, str]:

@@ -18,7 +18,7 @@ PROGRESS_INTERVAL_S: Final = 0.05
 SLICE_S: Final = 0.01
 """How long a job works before it lets the event loop finish its turn."""
 MAX_YIELD_S: Final = 0.5
-"""How long it waits for that. The loop may be waiting for something that the job holds."""
+"""How long a job yields to the event loop at most. The loop may be waiting for something that the job holds."""
 
 is_cancelled: Final[ContextVar[IsCancelled]] = ContextVar("is_cancelled", default=lambda: False)
 """Whether the job of this thread was cancelled. Reading a recording then raises `sqlite3.OperationalError`."""

@@ -32,17 +32,17 @@ class ClusterAlert(Struct, frozen=True):
 
     @property
     def short_text(self) -> str:
-        """Its text, with short names."""
+        """The alert's text, with short names."""
         return self.opened.names.shorten(self.alert.text)
 
     @property
     def is_new(self) -> bool:
-        """Whether it is about an incident that the user has not seen yet."""
+        """Whether the alert is about an incident that the user has not seen yet."""
         return self.alert.kind == "incident" and not self.is_seen
 
     @property
     def is_open(self) -> bool:
-        """Whether it is active or new."""
+        """Whether the alert is active or new."""
         return self.alert.until_ns is None or self.is_new
 
 

@@ -188,7 +188,7 @@ class SavedClusterRow(RowButton):
 
     @property
     def is_selected(self) -> bool:
-        """Whether Enter connects to it."""
+        """Whether Enter connects to this cluster."""
         parent = self.parentWidget()
         others = [] if parent is None else parent.findChildren(RowButton)
         return self.hasFocus() or (self._is_first and not any(row.hasFocus() for row in others))
@@ -259,7 +259,7 @@ class RecordingRow(RowButton):
         self.setToolTip(plain_tip(str(recording.path)))
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw when it was used, its name, and what is in it."""
+        """Draw when the recording was used, its name, and what is in it."""
         painter, theme = QPainter(self), self._view.theme
         if self.underMouse() or self.hasFocus():
             fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)

@@ -106,7 +106,7 @@ SSH: Final = ConnectChoice(
 )
 CHOICES: Final = (GATEWAY, ETCD, SSH)
 LOGS: Final = DialogChoice("Log files", "For a past etcd incident")
-"""It has no addresses, so `LogFiles` replaces the form."""
+"""This choice has no addresses, so `LogFiles` replaces the form."""
 
 
 def choice_of(addresses: Sequence[Address]) -> ConnectChoice:

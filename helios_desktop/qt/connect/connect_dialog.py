@@ -34,7 +34,7 @@ class Answer:
 
 
 class ConnectDialog(ModalDialog):
-    """Open it with `show_dialog`. If it is accepted, `answer` is set, and a saved cluster with a name is saved.
+    """Open the dialog with `show_dialog`. If it is accepted, `answer` is set, and a saved cluster with a name is saved.
 
     For *Log files*, `answer` stays None, and `logs` has the files.
 

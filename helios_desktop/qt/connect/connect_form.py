@@ -136,7 +136,7 @@ class ConnectForm(QWidget):
         self.revealed.emit(row)
 
     def _set_choice(self, choice: ConnectChoice) -> None:
-        """Also open its other rows if one is filled in, so that nothing hidden is used."""
+        """Also open the choice's other rows if a row is filled in, so that nothing hidden is used."""
         self.choice = choice
         is_used = any(self._text(name) for name in choice.more_rows)
         self.more.setChecked(is_used or self.skips_verify.isChecked())

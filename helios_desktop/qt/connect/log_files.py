@@ -45,7 +45,7 @@ class LogFiles(QWidget):
         return tuple(Path(self.list.item(row).data(Qt.ItemDataRole.UserRole)) for row in range(self.list.count()))
 
     def add(self, paths: Iterable[Path]) -> None:
-        """Add those that are not in the list yet."""
+        """Add the paths that are not in the list yet."""
         known = set(self.paths)
         for path in dict.fromkeys(paths):
             if path not in known:
@@ -64,7 +64,7 @@ class LogFiles(QWidget):
             event.acceptProposedAction()
 
     def dropEvent(self, event: QDropEvent) -> None:
-        """Add them."""
+        """Add the dropped files."""
         event.acceptProposedAction()
         self.add(dropped_files(event.mimeData()))
 

@@ -46,7 +46,7 @@ class _Text(QPlainTextEdit):
 
 
 class NoteDialog(ModalDialog):
-    """Open it with `show_dialog`. `text` is the result if it is accepted, "" for a bookmark without a note.
+    """Open the dialog with `show_dialog`. `text` is the result if it is accepted, "" for a bookmark without a note.
 
     `problem` says why the text could not be saved, if the dialog is opened again.
     """

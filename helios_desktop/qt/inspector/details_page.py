@@ -191,7 +191,7 @@ class DetailsText(QTextBrowser):
         self._view = view
         self._shown = ("", "")
         self.images: Mapping[str, QImage] = {}
-        """By name, for `<img src=…>`."""
+        """The images by name, for `<img src=…>`."""
         self.setProperty("kind", "page")
         self.setFrameShape(QFrame.Shape.NoFrame)
         self.setOpenLinks(False)
@@ -385,7 +385,7 @@ def pretty(text: str) -> str:
     """Return JSON indented, and other text as it is. Numbers keep their digits. A long text is cut and says so."""
     shown = text
     if len(text) <= MAX_CHARACTERS:
-        depth = max(accumulate((sign in "[{") - (sign in "]}") for sign in text), default=0)
+        depth = max(accumulate((character in "[{") - (character in "]}") for character in text), default=0)
         if depth <= _MAX_DEPTH:
             with suppress(msgspec.MsgspecError, RecursionError, UnicodeError):
                 shown = msgspec.json.format(text, indent=2)

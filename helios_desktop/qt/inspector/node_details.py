@@ -286,8 +286,8 @@ class NodeDetails(DetailsPage):
             report = reports.get(node.id, MemberReport())
             found = [
                 disk_writes.stats
-                for known in report.measurements
-                for disk_writes in known.writes
+                for measurement in report.measurements
+                for disk_writes in measurement.writes
                 if disk_writes.name == name
             ]
             return latency_text(found[-1].p99_value_ms if found else None)
@@ -303,7 +303,7 @@ class NodeDetails(DetailsPage):
             known = reports.get(node.id, MemberReport()).certificate
             return UNKNOWN if known is None else format_timestamp(known.value.expires_s * NS)[:10]
 
-        storage = [known for report in reports.values() for known in report.measurements]
+        storage = [measurement for report in reports.values() for measurement in report.measurements]
         for name in dict.fromkeys(writes.name for known in storage for writes in known.writes):
             yield f"{name[:1].upper()}{name[1:]}, p99", partial(writes_text, name)
         if storage:

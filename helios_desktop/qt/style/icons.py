@@ -86,7 +86,7 @@ def _pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixmap:
 def draw_symbol(painter: QPainter, name: str, centre: QPointF, colour: QColor, size_px: float = ICON_PX) -> None:
     """Draw a symbol around this point. Raises `KeyError` if there is none of this name."""
     ratio = painter.device().devicePixelRatioF()
-    left, top = (round((place - size_px / 2) * ratio) / ratio for place in (centre.x(), centre.y()))
+    left, top = (round((coordinate - size_px / 2) * ratio) / ratio for coordinate in (centre.x(), centre.y()))
     painter.drawPixmap(QPointF(left, top), _pixmap(name, colour.name(), size_px, ratio))
 
 

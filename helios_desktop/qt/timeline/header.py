@@ -41,7 +41,6 @@ class _FilterField(SearchField):
     blurred = Signal()
 
     def focusOutEvent(self, event: QFocusEvent) -> None:
-        """Emit `blurred`."""
         super().focusOutEvent(event)
         self.blurred.emit()
 

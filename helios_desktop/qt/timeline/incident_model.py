@@ -387,7 +387,7 @@ class IncidentModel(QAbstractItemModel):
         return QModelIndex() if place is None else self.createIndex(place, 0, 0)
 
     def rowCount(self, parent: Index = QModelIndex()) -> int:  # noqa: B008 - Qt's own signature
-        """Return how many rows there are below one."""
+        """Return how many rows there are below `parent`."""
         if not parent.isValid():
             return len(self.entries)
         entry = None if parent.internalId() else self.entry_at(parent)

@@ -44,7 +44,7 @@ _LONGEST_ELECTION_NS: Final = 10 * NS
 _NO_END: Final = 2**62
 ELECTION_TYPES: Final = frozenset({"state_change", "leader_change", "leader_lost"})
 _ROUTINE_TYPES: Final = frozenset({"snapshot", "malformed", "clock_changed"})
-"""They are never a part of an incident."""
+"""These event types are never a part of an incident."""
 _SYMBOLS: Final = {"snapshot": "database", "leader_change": "star", "node_unreachable": "cross"}
 
 
@@ -329,7 +329,7 @@ def line_count_text(entry: Entry) -> str:
 
 
 def entry_duration_text(entry: Entry, now_ns: int) -> str:
-    """Return how long it lasted, or lasts until now; "" for something without a duration."""
+    """Return how long the entry lasted, or lasts until now; "" for something without a duration."""
     until_ns = now_ns if entry.until_ns is None or (entry.is_lasting and entry.until_ns > now_ns) else entry.until_ns
     back_ns = entry.incident.back_ns if entry.is_lasting and entry.incident is not None else None
     if back_ns is not None:

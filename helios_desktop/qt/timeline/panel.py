@@ -25,7 +25,7 @@ from helios_desktop.qt.view import ViewContext
 
 
 class TimelinePanel(QWidget):
-    """Nothing is done while it is hidden. Call `close_files` before the event loop ends."""
+    """Nothing is done while the panel is hidden. Call `close_files` before the event loop ends."""
 
     event_activated = Signal(object)
     """The user selected an event: its number, which has 64 bits."""

@@ -157,7 +157,7 @@ class RowButton(QAbstractButton):
         return QSize(320, round(self._height * scale_of(self)))
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Enter presses it, as Space does."""
+        """Enter presses the button, as Space does."""
         if event.key() in _ENTER:
             self.click()
         else:

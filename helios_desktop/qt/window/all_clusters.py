@@ -213,7 +213,7 @@ class IncidentButton(RowButton):
         self.setParent(parent)
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw it in grey if it is over."""
+        """Draw the incident in grey if it is over."""
         painter, theme = QPainter(self), self._view.theme
         opened, _number, incident = self._listed
         if self.underMouse():

@@ -67,7 +67,7 @@ class DemoPanel(QWidget):
         self.title = "Faults"
         self.nodes: dict[str, FaultButton] = {}
         self.buttons: dict[str, FaultButton] = {}
-        """By the id of a fault, or by the name of a command."""
+        """The buttons by the id of a fault, or by the name of a command."""
         self.error = make_note(kind="")
         self.address = make_note(kind="")
         self._headings = [make_label(font=ui_font(weight=QFont.Weight.DemiBold)) for _heading in range(2)]

@@ -47,7 +47,7 @@ _WORDS_FROM_PX: Final = 860
 """In a narrower window, symbols replace words to make room for times."""
 _WRONG: Final = (Health.DEGRADED, Health.CRITICAL)
 _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
-"""Their duration reads "Healthy for 5 m"."""
+"""The duration of these levels reads "Healthy for 5 m"."""
 
 
 class Headline(NamedTuple):
@@ -429,7 +429,6 @@ class _Badge(QWidget):
         self.update()
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the word on its background."""
         painter = QPainter(self)
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
         painter.setPen(QPen(self._ink, 1) if self._fill is None else Qt.PenStyle.NoPen)

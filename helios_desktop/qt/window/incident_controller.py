@@ -26,7 +26,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.panels import Panels
 
 _MAX_EVENTS: Final = 2_000
-"""So many events about incidents are searched for the end of one, or for the worst."""
+"""This many events about incidents are searched for the end of an incident, or for the worst."""
 
 
 class IncidentController:

@@ -452,7 +452,7 @@ class MainWindow(QMainWindow):
             event.acceptProposedAction()
 
     def dropEvent(self, event: QDropEvent) -> None:
-        """Open them."""
+        """Open the dropped files."""
         if paths := dropped_files(event.mimeData()):
             event.acceptProposedAction()
             self.history_controller.replay_controller.open(*paths)

@@ -237,7 +237,7 @@ class NodeTile(QAbstractButton):
         return ""
 
     def _draw_cause(self, painter: QPainter, parts: list[str], colour: QColor) -> None:
-        """Draw it in one line, or in two if it is too long."""
+        """Draw the cause in one line, or in two if it is too long."""
         px, room, (_title, first, second) = self._measures.body, self.width() - _LEFT - _GAP, self._lines
         text, rest = SEPARATOR.join(parts), SEPARATOR.join(parts[1:])
         if measure_text(text, px) <= room:

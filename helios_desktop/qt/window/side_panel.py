@@ -17,7 +17,7 @@ from helios_desktop.qt.window.demo_panel import DemoPanel
 Page = DetailsPage | DemoPanel
 MIN_PX: Final = 296
 _MAX_SHARE: Final = 0.6
-"""As a share of the width of the window."""
+"""The panel's maximum width, as a share of the width of the window."""
 _BESIDE_PX: Final = 560
 """The minimum width of the content beside the panel. In a window without room for both, the panel takes its place."""
 _EDGE_PX: Final = 5
@@ -154,5 +154,4 @@ class _Edge(QWidget):
         self.setFixedWidth(_EDGE_PX)
 
     def mouseMoveEvent(self, event: QMouseEvent) -> None:
-        """Follow the pointer."""
         self.dragged.emit(self.mapToParent(event.position().toPoint()).x())

@@ -398,7 +398,7 @@ class StartChoice(RowButton):
         self.update()
 
     def height_for(self, width: int) -> int:
-        """Return its height at this width."""
+        """Return the height at this width."""
         scale = scale_of(self)
         return round(
             (self._draw_description(None, (width - 2 * OUTDENT) / scale + 2 * OUTDENT) + 14 + _BUTTON_PX) * scale

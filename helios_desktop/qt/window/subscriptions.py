@@ -80,7 +80,7 @@ class TopicSwitch(Switch):
 
 
 class SubscriptionsPopover(QFrame):
-    """Its switches apply immediately. It stays open until Escape or a click outside."""
+    """A switch per topic, which applies immediately. The popover stays open until Escape or a click outside."""
 
     def __init__(self, view: ViewContext, button: "SubscriptionsButton") -> None:
         super().__init__(button.window(), Qt.WindowType.Popup)
@@ -118,7 +118,7 @@ class SubscriptionsPopover(QFrame):
             )
 
     def open(self) -> None:
-        """Show it below the button, with the same right edge."""
+        """Show the popover below the button, with the same right edge."""
         button = self._button
         self.refresh()
         self.resize(_WIDTH_PX, self.heightForWidth(_WIDTH_PX))
@@ -220,7 +220,7 @@ class SubscriptionsButton(FlatButton):
 
     @property
     def popover(self) -> SubscriptionsPopover:
-        """It is created on first use, so that the window appears sooner."""
+        """The popover is created on first use, so that the window appears sooner."""
         if self._popover is None:
             self._popover = SubscriptionsPopover(self._view, self)
         return self._popover

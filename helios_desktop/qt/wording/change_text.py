@@ -150,7 +150,7 @@ def incident_lines(
 
 
 def without_duplicates(events: Sequence[tuple[int, Event]]) -> list[tuple[int, Event]]:
-    """Return those of the numbered events that add something to the others."""
+    """Return the numbered events that add something to the others."""
     times_ns: dict[tuple[str, str], list[int]] = {}
     for _number, event in events:
         times_ns.setdefault((event.type, event.node), []).append(event.at_ns)

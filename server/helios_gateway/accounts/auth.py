@@ -153,7 +153,7 @@ class AuthService:
         self._keys = SigningKeys(now_s=now_s, life_s=self._lifetimes.key_life_s, grace_s=self._lifetimes.life_s)
         self._refresh_key = secrets.token_bytes(32)
         self._sessions: dict[str, _LoginSession] = {}
-        """By `sid`; the session that was refreshed last comes last."""
+        """The sessions by `sid`; the session that was refreshed last comes last."""
         self._listeners: list[RevocationListener] = []
 
     def listen(self, listener: RevocationListener) -> None:

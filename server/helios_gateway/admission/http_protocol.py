@@ -26,7 +26,7 @@ _HANDLER_OPTIONS: Final[dict[str, Any]] = {
 }
 """Options of aiohttp's `RequestHandler`; times are in seconds."""
 _EMPTY_LINE: Final = b"\r\n\r\n"
-"""It ends a header, and a chunked body."""
+"""An empty line ends a header, and a chunked body."""
 
 
 def text(status: int, message: str) -> web.Response:

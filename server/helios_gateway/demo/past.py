@@ -14,7 +14,7 @@ PAST_S: Final = 600
 CRASH_S: Final = 236
 RESTART_S: Final = 286
 _PERIOD_S: Final = 5
-"""Of statuses. Latencies and ticks also have this period here: one per second would triple the time of the start."""
+"""The period of statuses, and here also of latencies and ticks: 1 s would triple the time of the start."""
 _TICK_AT_S: Final = 2
 """Within the period; well after the messages."""
 _UPTIME_PERIOD_S: Final = 10

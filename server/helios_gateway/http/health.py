@@ -42,7 +42,11 @@ class GatewayHealth:
 
     def readiness(self) -> dict[str, ClusterReadiness]:
         """Return the readiness of each real cluster, by its name."""
-        return {name: one for name, cluster in self._clusters.items() if (one := cluster.readiness()) is not None}
+        return {
+            name: readiness
+            for name, cluster in self._clusters.items()
+            if (readiness := cluster.readiness()) is not None
+        }
 
     def report(self, excluded: Container[str] = (), *, has_details: bool = True) -> tuple[bool, list[str]]:
         """Return whether the gateway is ready, and one line per problem.

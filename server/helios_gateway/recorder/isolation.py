@@ -37,7 +37,6 @@ class _Lookups:
         proto: int = 0,
         flags: int = 0,
     ) -> Any:
-        """See `socket.getaddrinfo`."""
         query = host, port, family, type, proto, flags
         result = self._running.get(query)
         if result is None:

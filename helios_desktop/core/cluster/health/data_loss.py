@@ -22,8 +22,8 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     term = after.report.present_term or 0
     # When its term fell, others may still have reported the old one.
     had_fallen = any(
-        known.value.node == after.node and term < (known.value.old_term or 0) <= (state.term or 0)
-        for known in state.data_losses
+        loss.value.node == after.node and term < (loss.value.old_term or 0) <= (state.term or 0)
+        for loss in state.data_losses
     )
     if not (had_fallen or _has_term_fallen(before, after)) or (state.term or 0) <= term:
         return False
@@ -46,7 +46,7 @@ def _has_term_fallen(before: ObserverState, after: ObserverState) -> bool:
 
 
 def _stored(status: MemberStatus) -> int:
-    """Return the member's highest index.
+    """Return the member's revision, or else its highest index.
 
     After a restart, it commits nothing until the first write, but its log is there.
     """
@@ -56,7 +56,7 @@ def _stored(status: MemberStatus) -> int:
 def suspect_data_loss(state: ClusterState, before: ObserverState, after: ObserverState) -> ClusterState:
     """Remember what the new status of an observer shows."""
     old, new, highest = before.report.status, after.report.status, state.writes.highest
-    if new is None or any(known.value.node in ("", after.node) for known in state.data_losses):
+    if new is None or any(loss.value.node in ("", after.node) for loss in state.data_losses):
         return state
     status = new.value
     counter = "commit index" if status.revision is None else "revision"

@@ -24,7 +24,7 @@ _MAX_OVERLAPPING: Final = 100
 
 def look_back(evidence: Evidence) -> tuple[Leadership, dict[str, MemberHealth], WriteVerdict]:
     """Return the answers of `leader.py`, `reachability.py` and `writes.py`."""
-    conditions = [condition for found in evidence.conditions.values() for condition in found]
+    conditions = [condition for of_cause in evidence.conditions.values() for condition in of_cause]
     losses = {node: condition for condition in conditions if condition.is_lost for node in condition.nodes}
     outages = [condition.outage for condition in conditions if condition.outage is not None]
     leadership = _find_leadership(evidence, losses, next((outage for outage in outages if outage.is_leaderless), None))

@@ -117,11 +117,12 @@ def find_trouble(
     bad = {peer: found for peer, intervals in sorted(links.items()) if (found := select(intervals))}
     if leader is None or not bad:
         return None
-    intervals = [interval for found in bad.values() for interval in found]
+    intervals = [interval for peer_intervals in bad.values() for interval in peer_intervals]
     others = [links[peer] for peer in links.keys() - bad.keys()]
     # The links of a leader go bad together, but are not found to be so in the same report.
     is_fine = [
-        len(found) > 1 and not any(interval.failed or interval.slow_ms for interval in found) for found in others
+        len(peer_intervals) > 1 and not any(interval.failed or interval.slow_ms for interval in peer_intervals)
+        for peer_intervals in others
     ]
     if others and not any(is_fine):
         return None

@@ -59,7 +59,7 @@ async def local_access(environment: Mapping[str, str], searches_files: bool) -> 
 
 
 def _installed(distribution: Distribution) -> Distribution | None:
-    """Return it with the names of this machine's files; None if it has none. A closed folder may have them."""
+    """Return the distribution with this machine's file names; None if no file exists. A closed folder may have them."""
     prefix, star, suffix = distribution.key_file.partition("*")
     try:
         Path(distribution.ca_file).stat()
@@ -81,7 +81,7 @@ def _installed(distribution: Distribution) -> Distribution | None:
 
 
 def _unreadable(distribution: Distribution) -> str:
-    """Return the first of its files that this user cannot read; "" if there is none."""
+    """Return the first of the distribution's files that this user cannot read; "" if there is none."""
     paths = (distribution.ca_file, distribution.cert_file, distribution.key_file)
     return next((path for path in paths if not os.access(path, os.R_OK)), "")
 

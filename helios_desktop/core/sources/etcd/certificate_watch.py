@@ -26,7 +26,7 @@ class CertificateWatch:
         self._due_ns = 0
 
     def make_due(self) -> None:
-        """Read it at the next call, since a new connection can have another certificate."""
+        """Read the certificate at the next call, since a new connection can have another certificate."""
         self._due_ns = 0
 
     async def read_if_due(self, route: Route) -> str:

@@ -61,7 +61,7 @@ FIELDS: Final = {
     _MESSAGES.format("Watch", "Watch", "bidi_stream"): _Field("watch_responses", is_gauge=False, digits=2),
     _MESSAGES.format("Snapshot", "Maintenance", "server_stream"): _Field("backup_parts", is_gauge=False),
 }
-"""By the name of the metric. A line here and a field in `Measurement` are all that a rule needs to read another."""
+"""The fields by metric name. To read another metric, add a line here and a field in `Measurement`."""
 _HISTOGRAMS: Final = (
     _Histogram("WAL fsync", "etcd_disk_wal_fsync_duration_seconds", 10, 128),
     _Histogram("backend commit", "etcd_disk_backend_commit_duration_seconds", 25, 256),
@@ -189,7 +189,7 @@ def _rounded(name: str, value: float) -> float:
 
 
 def fields_of(scrape: Scrape) -> dict[str, int]:
-    """Return the values of `FIELDS` that it has, by the name of their field."""
+    """Return the values of `FIELDS` that the scrape has, by the name of their field."""
     return {FIELDS[name].field: round(value) for name, value in scrape.values.items() if name in FIELDS}
 
 

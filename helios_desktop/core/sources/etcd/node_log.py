@@ -67,7 +67,7 @@ class LogRequest(NamedTuple):
 
     @property
     def arguments(self) -> Sequence[str]:
-        """Those of `SCRIPT`."""
+        """The arguments of `SCRIPT`."""
         units = " ".join(f"-u {unit}" for unit in LOG_UNITS)
         values = (self.age_s, self.max_bytes, units, " ".join(LOG_FILES), self.timeout_s, self.total_bytes)
         return [str(value) for value in values]

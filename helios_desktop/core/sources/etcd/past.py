@@ -76,7 +76,7 @@ class _Machine:
 
 
 async def read_past(endpoints: Sequence[Endpoint], since_ns: int, on_progress: OnProgress) -> FileContents:
-    """See `MemberSource.read_past`."""
+    """See `MemberSource.read_past`. Raises `FilesError`."""
     if not any(endpoint.address.is_ssh or has_log_here(endpoint.address) for endpoint in endpoints):
         raise FilesError(NO_PAST)
     done = 0
@@ -161,7 +161,7 @@ def _offset_s(log: NodeLog) -> int:
 
 
 def _files(machine: _Machine, name: str, until_ns: int) -> Iterator[LogFile]:
-    """Yield its files with the name of their member, and by the clock of this machine, which the monitor uses."""
+    """Yield a machine's files with the name of their member, and by the monitor's clock."""
     by_s, until_s = _offset_s(machine.log), until_ns // NS
     written = [file for file in machine.log.files if file.seconds]
     latest = max(written, key=lambda file: file.seconds[-1], default=None)

@@ -154,7 +154,7 @@ def _read_member_list(
 
 
 def _with_latest_list(memories: Sequence[EtcdMemory], header: ResponseHeader) -> EtcdMemory | None:
-    """Return the one with the latest member list of the cluster that sent `header`."""
+    """Return the memory with the latest member list of the cluster that sent `header`."""
     found = [
         memory for memory in memories if memory.listed.members and memory.listed.header.cluster_id == header.cluster_id
     ]

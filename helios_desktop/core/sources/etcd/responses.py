@@ -61,17 +61,17 @@ class Member(Struct, frozen=True, gc=False):
 
     @property
     def is_started(self) -> bool:
-        """Whether it has ever been started. With `--name ""`, it has no name even then."""
+        """Whether the member has ever been started. With `--name ""`, it has no name even then."""
         return bool(self.name or self.client_urls)
 
     @property
     def peer_hosts(self) -> frozenset[str]:
-        """Where the other members reach it. Unlike the hosts of its client URLs, these must be its own."""
+        """Where the other members reach this member. Unlike the hosts of its client URLs, these must be its own."""
         return frozenset(map(_host_of, self.peer_urls))
 
     @property
     def address(self) -> str:
-        """Its host and port for the user: where it serves clients, otherwise its peers."""
+        """The member's host and port for the user: where it serves clients, otherwise its peers."""
         own = self.peer_hosts
         urls = (*sorted(self.client_urls, key=lambda url: _host_of(url) not in own), *self.peer_urls)
         address = next((split_url(url)[1] for url in urls), "")

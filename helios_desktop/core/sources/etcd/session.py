@@ -115,7 +115,7 @@ class EtcdSession:
         self._is_prepared = False
         self._tool: ToolAccess | None = None
         self._member_id = member_behind(endpoint.address)
-        """Of the member that responded last, "" before that."""
+        """The ID of the member that responded last, "" before that."""
         self._is_behind_front = bool(self._member_id)
         self._members = MemberList()
         self._members_text: str | None = None

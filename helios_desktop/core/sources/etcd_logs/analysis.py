@@ -158,7 +158,7 @@ def _member_lines(cluster: ClusterLogs) -> list[MemberLines]:
 
 
 def _members(cluster: ClusterLogs) -> Iterator[LoggedMember]:
-    """Yield one member per name. One that replaced another continues its history."""
+    """Yield one member per name. A member that replaced another continues its history."""
     ids: dict[str, list[str]] = {}
     for member, name in cluster.names.items():
         ids.setdefault(name, []).append(member)

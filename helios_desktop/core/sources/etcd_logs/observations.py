@@ -33,7 +33,7 @@ _SEVERITIES: Final = {
     **dict.fromkeys(("data_differs", "data_lost", "no_quorum_logged", "no_space", "split_brain"), Severity.CRITICAL),
     **dict.fromkeys(("leader_change", "membership_change"), Severity.NOTICE),
 }
-"""By cause; all others are warnings."""
+"""The severities by cause; all others are warnings."""
 _encode: Final = msgspec.json.Encoder().encode
 
 
@@ -181,7 +181,7 @@ def _severity(fault: LoggedFault, outage: Outage | None) -> Severity:
 
 
 def _is_long(outage: Outage) -> bool:
-    """Return whether it is more than a normal election."""
+    """Return whether the outage is more than a normal election."""
     return outage.is_refused or outage.ended_ns is None or outage.shortest_ns >= NOTICEABLE_S * NS
 
 

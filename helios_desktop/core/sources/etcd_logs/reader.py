@@ -116,7 +116,7 @@ def _read(
 
 
 def _is_plausible(condition: ProvedCondition) -> bool:
-    """Return whether its times and texts can be shown. A recording can come from anyone."""
+    """Return whether the condition's times and texts can be shown. A recording can come from anyone."""
     times_ns = [condition.since_ns]
     if (outage := condition.outage) is not None:
         times_ns += (*outage.began_ns, outage.lasted_ns, outage.ended_ns)

@@ -14,7 +14,7 @@ from helios_desktop.core.sources.helios.rest import LoginAnswer, RestCall
 from helios_desktop.core.sources.net.failures import Failure
 
 _BOOT: Final = re.compile(r"[0-9A-Za-z_-]{1,64}", re.ASCII)
-"""It is sent back in a query, which must stay short and plain whatever a server sends."""
+"""The boot ID is sent back in a query, which must stay short and plain whatever a server sends."""
 _MAX_SEQ: Final = 10**18
 
 

@@ -214,7 +214,7 @@ _GUIDE_LATENCY: Final = Shape(_GuideLatency)
 
 
 def status_of(data: Any, decoder: PartialDecoder) -> Status:
-    """Decode a status. Only the id of the node is required: `node.id` or `node_id` (rows 8 to 13)."""
+    """Decode a status (rows 8 to 13). Raises `UnreadableError` without the node's id: `node.id` or `node_id`."""
     value = _object(data)
     parts = {
         "peers": [] if value.get("peers", ()) is None else value.get("peers"),  # Go writes an empty list as null
@@ -237,7 +237,7 @@ def state_change_of(data: Any, decoder: PartialDecoder) -> StateChange:
 
 
 def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
-    """Decode a membership change, whose fields have several names (rows 15 and 16)."""
+    """Decode a membership change, whose fields have several names (rows 15 and 16). Raises `UnreadableError`."""
     change = decoder.read(data, _PEER_CHANGE)
     event_type = change.event_type or change.event or change.action
     if not event_type:
@@ -246,7 +246,10 @@ def peer_change_of(data: Any, decoder: PartialDecoder) -> PeerChange:
 
 
 def latency_of(data: Any, decoder: PartialDecoder) -> Latency:
-    """Decode latency by kind of RPC, by peer, or in the form of REST; it is null if Raft is disabled (row 18)."""
+    """Decode latency by kind of RPC, by peer, or in the form of REST; it is null if Raft is disabled (row 18).
+
+    Raises `UnreadableError`.
+    """
     if data in (None, {"aggregated": None}):
         return Latency(peers={})
     value = _object(data)
@@ -273,7 +276,7 @@ def uptime_of(data: Any, decoder: PartialDecoder) -> Uptime:
 
 
 def uptime_history_of(data: Any, decoder: PartialDecoder) -> UptimeHistory:
-    """Decode the uptime history from REST. Go writes an empty list as null."""
+    """Decode the uptime history from REST. Go writes an empty list as null. Raises `UnreadableError`."""
     value = _object(data)
     if not value.keys() & {"events", "recent_sessions", "stats"}:
         raise UnreadableError("an uptime history needs `events`, `recent_sessions` or `stats`")

@@ -103,7 +103,7 @@ class Memory(Struct, frozen=True, gc=False):
 
     @property
     def is_go_gateway(self) -> bool:
-        """Whether its status has the Go gateway's form."""
+        """Whether the server's status has the Go gateway's form."""
         return self.status is not None and self.status.node is not None
 
 

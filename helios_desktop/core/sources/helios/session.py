@@ -249,7 +249,7 @@ class HeliosSession:
         self._add_input(Connect())
 
     def skip_backoff(self) -> None:
-        """Connect now. Call it only during a backoff, when nothing was rejected."""
+        """Connect now. Call this only during a backoff, when nothing was rejected."""
         self.reconnect_now()
 
     def disconnect(self) -> None:

@@ -36,7 +36,7 @@ POLL_INTERVALS_S: Final = {
 }
 """Between two requests for the same resource: 0.6 requests per second in total. `MIN_INTERVAL_S` allows 0.9."""
 MIN_INTERVAL_S: Final = 1.1
-"""Between any two requests. It is more than a second, because the gateway counts whole seconds."""
+"""The time between any two requests. It is more than a second, because the gateway counts whole seconds."""
 FIRST_LIMIT_PAUSE_S: Final = 2.5
 """After a response with status 429. Each further one doubles the pause, up to `MAX_LIMIT_PAUSE_S`."""
 MAX_LIMIT_PAUSE_S: Final = 60.0

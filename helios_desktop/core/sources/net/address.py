@@ -159,7 +159,10 @@ def _is_host(host: str) -> bool:
 
 
 def is_ssh_host(host: str) -> bool:
-    """Return whether it is safe. `ssh` puts the host into the shell commands of its configuration, and expands `%`."""
+    """Return whether a host name is safe.
+
+    `ssh` puts it into the shell commands of its configuration, and expands `%`.
+    """
     return ("%" not in host and _is_host(host)) if ":" in host else _SSH_HOST.fullmatch(host) is not None
 
 

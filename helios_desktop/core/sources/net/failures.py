@@ -163,7 +163,7 @@ _MEMBER_MESSAGES: Final = {
         f"Grant it the role root ({_ROLES}). Without --user, the user is the common name of the client certificate.",
     ),
 }
-"""They replace the messages above for the members of etcd."""
+"""These messages replace the messages above for the members of etcd."""
 _RENEWAL: Final = "The new file is used without a restart."
 _RENEWAL_ON_NODE: Final = "Renew it on the node. The new one is used immediately."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
@@ -212,7 +212,7 @@ _NEXT_STEPS: Final = {
     Diagnosis.PORT_MAY_REQUIRE_TLS: "If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT.",
     Diagnosis.PLUGIN_BLOCKS_SOCKET: "Add /ws/cluster to the skip_paths of the gateway's plugin http_access.",
 }
-"""They replace the general advice for the cause."""
+"""These steps replace the general advice for the cause."""
 
 EXPIRED_IN_CLUSTER: Final = frozenset({Diagnosis.SERVER_CERTIFICATE_EXPIRED, Diagnosis.NODE_CERTIFICATE_EXPIRED})
 """Unlike other TLS failures, these are faults of the cluster, and not of this machine's settings."""

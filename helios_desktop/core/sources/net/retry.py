@@ -107,7 +107,7 @@ class UnattendedRetries:
 
     def __init__(self) -> None:
         self._waiting: dict[str, Cause] = {}
-        """The one that has waited longest is first."""
+        """The session that has waited longest is first."""
         self._pauses: dict[str, _Pause] = {}
         self._login_pause: _Pause | None = None
         self._trying = ""

@@ -29,7 +29,7 @@ _UNKNOWN_ISSUER: Final = frozenset({2, 18, 19, 20, 21})
 _WRONG_NAME: Final = frozenset({62, 64})
 """OpenSSL's codes for a certificate that it does not accept."""
 _HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
-"""With empty settings. It is not a request, but any HTTP server responds to it."""
+"""The preface, with empty settings. It is not a request, but any HTTP server responds to it."""
 _TLS_ALERT: Final = b"\x15"
 _MAX_HOSTS: Final = 5
 _ANY_SERVER: Final = Tls(skips_verify=True)
@@ -93,7 +93,7 @@ def _failure(address: Address, diagnosis: Diagnosis, text: str) -> Failure:
 
 
 def _is_rejection(error: BaseException | None, tls: Tls) -> bool:
-    """Return whether it is the server's alert about our certificate."""
+    """Return whether the error is the server's alert about our certificate."""
     text = str(error) if isinstance(error, ssl.SSLError) else ""
     # Before TLS 1.3, there is no alert of its own for a missing certificate.
     marks = ("CERTIFICATE", "UNKNOWN_CA", "DECRYPT_ERROR", *(() if tls.cert_file else ("HANDSHAKE_FAILURE",)))

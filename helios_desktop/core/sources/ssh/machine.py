@@ -46,7 +46,7 @@ class Attempts:
     """
 
     def __init__(self, *, has_user: bool) -> None:
-        """Without a user, those failures are retried after a long time."""
+        """Without a user, failures that need the user are retried after a long time."""
         self.failure: Failure | None = None
         self._user_pause_s = math.inf if has_user else MAX_LOGIN_RETRY_S
         self._first_s = self._last_s = self._retry_s = -math.inf
@@ -115,7 +115,7 @@ class SshMachine:
 
     @property
     def _host_name(self) -> str:
-        """How `ssh` names it in a question."""
+        """How `ssh` names the host in a question."""
         return self.peer or self._settings.get("hostkeyalias") or self._settings.get("hostname", "")
 
     @property
@@ -254,7 +254,10 @@ class SshMachine:
         return Address("http", host, 0).is_loopback
 
     async def run_as_root(self, master: Master, script: str, *arguments: str) -> list[str]:
-        """Return the lines of a bash script under sudo. It asks for the password if it must, without a time limit."""
+        """Return the lines of a bash script under sudo.
+
+        Asks for the password if needed, without a time limit. Raises `CallError`.
+        """
         text = f"[sudo] password for {self.user} on {self.name}:"
         with self._machines.questions.conversation(self.name) as conversation:
             for attempt in range(_SUDO_ATTEMPTS + 1):
@@ -273,7 +276,10 @@ class SshMachine:
         raise CallError(Failure(Cause.SUDO, "wrong password for sudo", diagnosis=Diagnosis.SUDO_WRONG_PASSWORD))
 
     async def open_as_root(self, master: Master, script: str, *arguments: str) -> SshChannel:
-        """Return a stream to a bash script under sudo. After `PasswordNeededError`, call `run_as_root`."""
+        """Return a stream to a bash script under sudo.
+
+        After `PasswordNeededError`, call `run_as_root`. Raises `CallError`.
+        """
         try:
             return await master.open_command(script, *arguments, as_root=True, password=self._sudo_password)
         except NotStartedError as error:

@@ -33,11 +33,11 @@ _OPTIONS: Final = (
 """These undo what a configuration for interactive use can contain."""
 _MASTER_OPTIONS: Final = ("-oControlMaster=yes", "-oServerAliveInterval=2", "-oServerAliveCountMax=3")
 _CHANNEL_OPTIONS: Final = ("-F", "/dev/null", "-oControlMaster=no", "-oProxyCommand=false")
-"""Without the last one, `ssh` logs in again if the master is gone."""
+"""Without the last option, `ssh` logs in again if the master is gone."""
 _FORWARDING: Final = "master session id"
 """The only sign that a server has accepted `-W`."""
 _GUARD: Final = 'read group; read end; [ "$group" ] && kill -TERM "-$group"; rm -rf -- "$0"'
-"""Its input also ends if this program is killed."""
+"""The guard's input also ends if this program is killed."""
 SUDO_PROMPT: Final = "[helios-desktop needs the password]"
 
 
@@ -52,7 +52,7 @@ class SshChannel:
 
     @property
     def is_open(self) -> bool:
-        """Whether neither side has closed it."""
+        """Whether neither side has closed the channel."""
         return self.socket.fileno() >= 0 and not self.process.exited.is_set()
 
     async def finish(self) -> str:
@@ -118,7 +118,7 @@ class Master:
 
     @property
     def failure(self) -> Failure | None:
-        """Why it has ended; None while it runs."""
+        """Why the master has ended; None while it runs."""
         process = self._process
         if not process.exited.is_set():
             return None

@@ -35,7 +35,7 @@ class Process(asyncio.SubprocessProtocol):
     async def start(
         self, command: Sequence[str], variables: Mapping[str, str] | None = None, stream: int = subprocess.PIPE
     ) -> None:
-        """Start it, with `stream` as standard input and output. Raises `CallError`."""
+        """Start the process, with `stream` as standard input and output. Raises `CallError`."""
         try:
             self._transport, _self = await asyncio.get_running_loop().subprocess_exec(
                 lambda: self,
@@ -53,17 +53,17 @@ class Process(asyncio.SubprocessProtocol):
 
     @property
     def id(self) -> int:
-        """Its process ID, which is also that of its group."""
+        """The process ID, which is also the ID of the process group."""
         return self._transport.get_pid()
 
     @property
     def exit_code(self) -> int | None:
-        """None while it runs."""
+        """The exit code; None while the process runs."""
         return self._transport.get_returncode()
 
     @property
     def input(self) -> asyncio.WriteTransport:
-        """Its standard input, if that is a pipe."""
+        """The standard input of the process, if that is a pipe."""
         return cast("asyncio.WriteTransport", self._transport.get_pipe_transport(0))
 
     def pipe_data_received(self, fd: int, data: bytes | bytearray) -> None:
@@ -84,13 +84,16 @@ class Process(asyncio.SubprocessProtocol):
         self._drained.set()
 
     def terminate(self, number: int = signal.SIGTERM) -> None:
-        """End it and its children, such as the `ssh` to a jump host."""
+        """End the process and its children, such as the `ssh` to a jump host."""
         if not self.exited.is_set():
             with contextlib.suppress(ProcessLookupError, PermissionError):
                 os.killpg(self.id, number)
 
     async def finish(self, within_s: float = _GRACE_S) -> None:
-        """Wait for its end and its last output; kill it if that takes longer. Each process needs this call."""
+        """Wait for the end and the last output of the process; kill it if that takes longer.
+
+        Each process needs this call.
+        """
         try:
             # Its children can keep the pipes open.
             with contextlib.suppress(TimeoutError):

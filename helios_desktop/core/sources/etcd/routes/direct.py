@@ -33,7 +33,7 @@ TLS_PAUSE_S: Final = 5.0
 
 @dataclass(frozen=True)
 class DirectStream:
-    """See `Stream`."""
+    """A `Stream` of a `DirectRoute`."""
 
     may_carry_secrets: bool
     find_cause: Callable[[BaseException | None], Awaitable[Failure]]
@@ -50,7 +50,7 @@ class _TlsFailure(NamedTuple):
 
 
 class DirectRoute:
-    """See `Route`. It connects over TCP, through an HTTP proxy, or to a unix socket."""
+    """A `Route` that connects over TCP, through an HTTP proxy, or to a unix socket."""
 
     keeps_streams = False
 
@@ -125,7 +125,7 @@ class DirectRoute:
     async def measure_connect(self, timeout_s: float) -> float | None:
         """Return how many seconds a TCP handshake takes, which the system completes without the member's process.
 
-        Return None if there is a proxy.
+        Return None if there is a proxy. Raises `CallError`.
         """
         if proxy_of(self._address) is not None:
             return None
@@ -139,7 +139,7 @@ class DirectRoute:
         return time.monotonic() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
-        """See `Route`. It takes a handshake, because the open connection can be older than the certificate."""
+        """Read the expiry in a new handshake, because the open connection can be older than the certificate."""
         address, tls = self._address, self._tls
         if not address.is_encrypted:
             return None
@@ -205,7 +205,7 @@ def _is_this_machine(address: Address) -> bool:
 
 
 def _addresses(urls: Iterable[str]) -> list[Address]:
-    """Return those of a member's URLs that are valid."""
+    """Return the addresses of a member's valid URLs."""
     found = []
     for url in urls:
         with contextlib.suppress(AddressError):

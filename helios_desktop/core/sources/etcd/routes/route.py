@@ -16,10 +16,13 @@ class Stream(Protocol):
 
     @property
     def may_carry_secrets(self) -> bool:
-        """Whether it is encrypted or stays on this machine, or the user has allowed plain text."""
+        """Whether the stream is encrypted or stays on this machine, or the user has allowed plain text."""
 
     async def explain(self, error: BaseException | None) -> Failure:
-        """Return why it has ended. `error` is the argument of `connection_lost`. This can take a few seconds."""
+        """Return why the stream has ended.
+
+        `error` is the argument of `connection_lost`. This can take a few seconds.
+        """
 
 
 class Route(Protocol):
@@ -33,7 +36,7 @@ class Route(Protocol):
         """
 
     async def prepare(self) -> None:
-        """Return when streams can be opened. It has no time limit, because the user may have to answer a question."""
+        """Return when streams can be opened. There is no time limit, because the user may have to answer a question."""
 
     def retry_now(self) -> None:
         """Let the next `prepare` skip its backoff, and try again what was refused or cancelled."""

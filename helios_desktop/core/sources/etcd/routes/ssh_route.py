@@ -94,7 +94,7 @@ class SshStream:
 
 
 class SshRoute:
-    """See `Route`."""
+    """A `Route` through an SSH login."""
 
     keeps_streams = True
 
@@ -312,7 +312,7 @@ class SshRoute:
         return time.monotonic() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
-        """See `Route`."""
+        """Return when the certificate expires, in seconds since the epoch; None if unknown. Raises `CallError`."""
         if not self.is_encrypted:
             return None
         expires_s = await self.prepared_site().read_certificate_expiry(await self.locate())
@@ -342,7 +342,7 @@ class SshRoute:
             return ()
 
     def tool_access(self) -> ToolAccess:
-        """See `Route`. It runs on the machine, so it has no options if the certificates are here."""
+        """Return how `etcdctl` runs on the member's machine: without options if the certificates are local."""
         site, address = self._site, self._located
         if site is None or address is None:
             return ToolAccess()

@@ -115,7 +115,7 @@ class Site:
         return [_kernel_address(match[1]) for match in matches if match]
 
     async def probe(self, address: Address) -> None:
-        """Return if the machine can connect to the address."""
+        """Return if the machine can connect to the address. Raises `CallError` otherwise."""
         *errors, code = await self.master.query(_PROBE, address.host, str(address.port)) or [""]
         if code == "0":
             return
@@ -149,7 +149,10 @@ class Site:
         return await self._open_with_rights(_OPENSSL, *arguments)
 
     async def read_log(self, request: LogRequest) -> NodeLog:
-        """Run `node_log.SCRIPT`. It uses sudo only if the certificates need that, and never asks."""
+        """Run `node_log.SCRIPT`.
+
+        It uses sudo only if the certificates need that, and never asks. Raises `CallError`.
+        """
         try:
             channel = await self._open_with_rights(SCRIPT, *request.arguments)
         except PasswordNeededError:

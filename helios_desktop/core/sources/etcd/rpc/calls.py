@@ -25,12 +25,12 @@ class Call(Enum):
 
     @property
     def request(self) -> type[Any]:
-        """The type of its request."""
+        """The type of the call's request."""
         return _TYPES[self.value.rpartition("/")[2] + "Request"]
 
     @property
     def response(self) -> type[Message]:
-        """The type of its response."""
+        """The type of the call's response."""
         return _TYPES[self.value.rpartition("/")[2] + "Response"]
 
 

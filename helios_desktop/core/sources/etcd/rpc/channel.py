@@ -19,7 +19,7 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 MAX_RESPONSE_BYTES: Final = 256 * 1024
 """All that may arrive from one call to the next. A status has 100 bytes, and a member list 100 per member."""
 MAX_OVERHEAD_BYTES: Final = 8 * 1024
-"""The part of it that is headers and control frames, which take far longer to decode. A response has about 400."""
+"""The limit for headers and control frames, which take far longer to decode than data. A response has about 400."""
 _FRAME_OVERHEAD_BYTES: Final = 64
 """Counted for each frame, because an empty one takes as long as so many bytes of headers."""
 _MAX_LATE_CALLS: Final = 8
@@ -118,7 +118,7 @@ class _Protocol(H2Protocol):
 
 
 class GrpcChannel(Channel):
-    """It is opened once, and is not opened again after it was lost. `close` it in any case."""
+    """A gRPC connection that is opened once, and is not opened again after it was lost. `close` it in any case."""
 
     _stream: Stream
 
@@ -139,7 +139,7 @@ class GrpcChannel(Channel):
 
     @property
     def is_lost(self) -> bool:
-        """Whether it has ended, or was never opened."""
+        """Whether the channel has ended, or was never opened."""
         return self._h2.is_lost
 
     async def call(self, call: Call, request: Message, token: str) -> Message:

@@ -28,7 +28,7 @@ LOGIN_PAUSE_S: Final = 60.0
 MAX_LISTED: Final = 10 * MAX_MEMBERS
 """The URLs in a member list, or the errors in a status."""
 _TOKEN: Final = re.compile("[!-~]{1,4096}")
-"""It is sent in a header."""
+"""A token is sent in a header."""
 # Only the text identifies an error: some have the code UNKNOWN.
 _NEEDS_LOGIN: Final = re.compile("user name is empty|invalid auth token|revision of auth store is old")
 _NO_ROLE: Final = "permission denied"

@@ -66,7 +66,7 @@ class _Episode:
     repair: LogLine | None = None
 
     def has_faded(self, at_ns: int) -> bool:
-        """Return whether it is over by then, although no line says so."""
+        """Return whether the episode is over by `at_ns`, although no line says so."""
         is_silent = self.first.msg != "alarm raised" and self.repair is not None
         return is_silent and at_ns - self.last.at_ns >= _QUIET_NS
 

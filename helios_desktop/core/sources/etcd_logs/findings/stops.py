@@ -68,11 +68,11 @@ class Downtime:
 
     @property
     def is_orderly(self) -> bool:
-        """Whether it was shut down."""
+        """Whether the member was shut down."""
         return self.ending in {ProcessEnd.SIGNALLED, ProcessEnd.SHUT_DOWN, ProcessEnd.CLOSED}
 
     def fault(self, past: ClusterPast) -> LoggedFault:
-        """Return it as a fault."""
+        """Return the downtime as a fault."""
         name = past.name(self.member)
         is_seen_by_peers = self.ending in {ProcessEnd.CLOSED, ProcessEnd.CUT, ProcessEnd.REFUSING}
         return LoggedFault(

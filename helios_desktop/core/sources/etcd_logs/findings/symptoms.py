@@ -43,7 +43,7 @@ _LONG_COMPACTION_NS: Final = 5 * NS
 _FILES_PERIOD_NS: Final = 11 * _MINUTE_NS
 """etcd counts its open files every ten minutes."""
 _RESERVED_FILES: Final = 150
-"""etcd keeps so many for its data and its peers."""
+"""etcd keeps this many open files for its data and its peers."""
 _RETRY_NS: Final = 5 * _MINUTE_NS
 """A client that is rejected tries again within this time, also if Kubernetes restarts it."""
 _UPGRADE_NS: Final = 60 * _MINUTE_NS
@@ -111,12 +111,12 @@ def find_signs(members: Sequence[MemberLines], names: Mapping[str, str]) -> list
 
 
 def _overlaps(fault: LoggedFault, others: Iterable[LoggedFault]) -> bool:
-    """Return whether others of its members cover most of its time."""
+    """Return whether other faults of the same members cover most of the time of `fault`."""
     end_ns = fault.until_ns or max(line.at_ns for line in fault.lines)
     shared_ns = sum(
-        max(0, min(end_ns, (logged_fault.until_ns or end_ns) + NS) - max(fault.since_ns, logged_fault.since_ns - NS))
-        for logged_fault in others
-        if logged_fault.members == fault.members
+        max(0, min(end_ns, (other.until_ns or end_ns) + NS) - max(fault.since_ns, other.since_ns - NS))
+        for other in others
+        if other.members == fault.members
     )
     return 2 * shared_ns > end_ns - fault.since_ns
 

@@ -222,7 +222,7 @@ FIELDS: Final = frozenset(
     current-db-size-bytes current-db-size-in-use-bytes current-db-size-bytes-diff
     """.split()  # noqa: SIM905 - a list would take a line per name
 ) | {"time spent", "response type", "request count", "request size", "response count", "response size"}
-"""No other field is kept. Never add one that can contain a key, a value, a user or a token."""
+"""No other field is kept. Never add a field that can contain a key, a value, a user or a token."""
 
 
 def kind_of(message: str, level: str) -> LineKind | None:

@@ -34,7 +34,7 @@ from helios_desktop.core.sources.etcd_logs.parse.text_formats import (
 from helios_desktop.core.sources.etcd_logs.parse.thinning import joined_ranges, thinned
 
 MAX_LINES: Final = 40_000
-"""Per file. When it has that many lines, they are merged into half as many."""
+"""The limit per file. When a file has that many lines, they are merged into half as many."""
 MAX_RANGES: Final = 100_000
 _MAX_WRITERS: Final = 256
 _MAX_FLOODS: Final = 512

@@ -52,7 +52,7 @@ def correct_clocks(cluster: ClusterLogs) -> None:
 
 
 def _has_whole_seconds(log: MemberLog) -> bool:
-    """Return whether the times of its elections are rounded down, as in the text format of etcd 3.4."""
+    """Return whether the times of the member's elections are rounded down, as in the text format of etcd 3.4."""
     times = [entry.at_ns for entry in log.entries if entry.says in {Says.ELECTED, Says.LOST}]
     return 4 * sum(at_ns % NS == 0 for at_ns in times) > len(times)
 

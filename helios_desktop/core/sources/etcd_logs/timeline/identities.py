@@ -50,23 +50,23 @@ class MemberLog:
 
     @property
     def lines(self) -> list[LogLine]:
-        """Its lines, with corrected times."""
+        """The member's lines, with corrected times."""
         return [entry.line for entry in self.entries]
 
     def covers(self, since_ns: int, until_ns: int) -> bool:
-        """Return whether its log is there for all of that time."""
+        """Return whether the member's log is there for all of that time."""
         index = bisect_left(self.covered, until_ns, key=lambda span: span[1])
         return index < len(self.covered) and self.covered[index][0] <= since_ns
 
     def between(self, since_ns: int, until_ns: int) -> Iterator[LineEntry]:
-        """Yield its entries of that time."""
+        """Yield the member's entries of that time."""
         for index in range(bisect_left(self.entries, since_ns, key=lambda entry: entry.at_ns), len(self.entries)):
             if self.entries[index].at_ns > until_ns:
                 return
             yield self.entries[index]
 
     def next_written_ns(self, after_ns: int) -> int | None:
-        """Return when it next wrote a line, to the second; None if it wrote none."""
+        """Return when the member next wrote a line, to the second; None if it wrote none."""
         index = bisect_left(self.written, after_ns, key=lambda span: span[1])
         times = [entry.at_ns for entry in islice(self.between(after_ns, 2**80), 1)]
         if index < len(self.written):
@@ -74,7 +74,7 @@ class MemberLog:
         return min(times, default=None)
 
     def last_written_ns(self, before_ns: int) -> int:
-        """Return a time at or after which it wrote its last line before `before_ns`; 0 if there is none."""
+        """Return a time at or after which the member wrote its last line before `before_ns`; 0 if there is none."""
         index = bisect_left(self.written, before_ns - NS, key=lambda span: span[0])
         return min(self.written[index - 1][1], before_ns - 2 * NS) if index else 0
 
@@ -104,13 +104,13 @@ class _Part:
 
     @property
     def origins(self) -> list[str]:
-        """What it has in common with other parts of its member, the most reliable first."""
+        """What the part has in common with other parts of its member, the most reliable first."""
         found = (("name", self.name), ("host", self.file.host), ("file", _SUFFIXES.sub("", self.file.name)))
         return [f"{kind} {value}" for kind, value in found if value and (kind == "name" or not self.name)]
 
     @property
     def span(self) -> Span:
-        """From its first line to its last one."""
+        """The time from the part's first line to its last line."""
         times = [entry.at_ns for entry in self.entries]
         first_ns, last_ns = min(times, default=self.written[0][0]), max(times, default=0)
         if self.written[0][0] + NS <= first_ns:

@@ -39,7 +39,7 @@ class Reign:
 
     @property
     def since_ns(self) -> int:
-        """When it is first known to have led."""
+        """When the member is first known to have led."""
         return self.stays[0].since_ns
 
     @cached_property
@@ -60,7 +60,7 @@ class ClusterPast:
         self.names = cluster.names
         self.timelines = {member: read_timeline(log) for member, log in cluster.logs.items()}
         self._timers = next((timeline.timers for timeline in self.timelines.values() if timeline.timers), Timers())
-        setbacks = [found for timeline in self.timelines.values() for found in _setbacks(timeline)]
+        setbacks = [setback for timeline in self.timelines.values() for setback in _setbacks(timeline)]
         self.setbacks = [(member, run, before) for member, run, before in setbacks if not _is_above(run, before)]
         self.clocks_set_back = sorted({self.name(member) for member, run, before in setbacks if _is_above(run, before)})
         self.reigns = self._reigns()

@@ -60,14 +60,14 @@ class Run:
     end: LineEntry | None = None
     forced: LineEntry | None = None
     is_replaying: bool = False
-    """It never got to the end of its start."""
+    """The process never got to the end of its start."""
     config: MemberIds | None = None
     changes: list[tuple[LineEntry, MemberIds]] = field(default_factory=list)
     edits: list[LineEntry] = field(default_factory=list)
     version: str = ""
     term: int = 0
     states: list[tuple[int, LineEntry, int, str]] = field(default_factory=list)
-    """When it got which term and leader, and the line. They are 0 and "" if it has none, or if that is unknown."""
+    """When the member got which term and leader, and the line. They are 0 and "" if there is none, or if unknown."""
 
 
 @dataclass(slots=True, eq=False)
@@ -92,7 +92,7 @@ class Stay:
 
     @property
     def until_ns(self) -> int:
-        """When it ended, or the last time at which it is known to have lasted."""
+        """When the stay ended, or the last time at which it is known to have lasted."""
         return self.run.last_ns if self.left is None else self.left.at_ns
 
 
@@ -107,7 +107,7 @@ class Break:
 
     @property
     def since_ns(self) -> int:
-        """When the member noticed it."""
+        """When the member noticed the break."""
         return self.errors[0].at_ns
 
 
@@ -129,7 +129,7 @@ class Timeline:
         return self.runs[index - 1] if index else None
 
     def has_joined(self, at_ns: int) -> bool:
-        """Return whether it is past its very first start, in which members wait for each other."""
+        """Return whether the member is past its very first start, in which members wait for each other."""
         start = self.runs[0].raft_start
         return start is None or start.term > 1 or self.stay_at(at_ns) is not None
 
