@@ -19,7 +19,7 @@ from helios_desktop.core.model.event import Event, StoredFact, restore_fact, sto
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.sources.registry import SOURCES
 
-FOLD_VERSION: Final = 69
+FOLD_VERSION: Final = 70
 """Raise it whenever the same observations lead to another state, or the fields of the state change.
 
 Checkpoints of another version are created again from the observations, or else by `foreign_checkpoint.py`.

@@ -51,7 +51,7 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         :_MAX_CAUSES
     ]
     if first.level is Health.CRITICAL:
-        is_said = RULES[first.cause].scope is Scope.EFFECT or "writes" in first.headline.lower()
+        is_said = RULES[first.cause].scope is Scope.EFFECT or RULES[first.cause].mentions_writes
         is_said = is_said or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
         return Summary(
             first.level, first.headline, " ".join([*causes, first.text, *[facts.writes.text] * (not is_said)])

@@ -321,15 +321,11 @@ def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHeal
     own = (
         finding for finding in findings if member.id in finding.nodes and RULES[finding.cause].scope is not Scope.EFFECT
     )
-    label = next(
-        (
-            finding.label
-            for finding in own
-            if finding.level is not Health.HEALTHY or RULES[finding.cause].scope is Scope.CONDITION
-        ),
-        "",
-    )
-    return replace(member, label=label) if label else member
+    for finding in own:
+        if finding.level is not Health.HEALTHY or RULES[finding.cause].scope is Scope.CONDITION:
+            is_stopped = finding.cause == "stopped" and not finding.is_probable
+            return replace(member, label=finding.label, is_stopped=is_stopped)
+    return member
 
 
 def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Finding]) -> int | None:
@@ -377,7 +373,7 @@ def _member_events(before: ClusterState, after: ClusterState, observation: Obser
         lost_ns = _lost_since_ns(before, node)
         shown_by = None if member.reason is None else member.reason.evidence
         if member.is_lost and lost_ns is None and member.reason is not None:
-            body = NodeReach(node, f"it{member.reason.text.removeprefix(node).removesuffix('.')}", after.now_ns)
+            body = NodeReach(node, f"it {member.reason.predicate}", after.now_ns, member.is_stopped)
             event = inferred("node_unreachable", node, body, observation, shown_by)
             yield replace(event, after_ns=member.took_part_ns)
         elif member.reachability is Reachability.REACHABLE and lost_ns is not None:

@@ -89,12 +89,13 @@ class Gap(Struct, frozen=True, gc=False):
     def summary(self, event_type: str) -> str:
         if event_type == "subscription" and self.topic is not None:
             return f"You turned {'off' if self.until_ns is None else 'on'} {TOPIC_NAMES[self.topic]}"
-        duration = "" if self.until_ns is None else f" for {duration_text(self.until_ns - self.since_ns)}"
+        length = "" if self.until_ns is None else duration_text(self.until_ns - self.since_ns)
+        duration = f" for {length}" if length else ""
         if self.cause == "disconnected":
             return f"no connection{duration}" + (", no messages missed" if self.lost == 0 else "")
         if self.cause == "lost":
             count = "at least 1 message" if self.lost is None else plural(self.lost, "message")
-            return f"{count} dropped within {duration.removeprefix(' for ') or 'an unknown time'}"
+            return f"{count} dropped within {length or 'an unknown time'}"
         if self.cause == "topic_off":
             return f"{self.topic.value if self.topic else 'topic'} was turned off{duration}"
         return f"{self.cause}{duration}"
@@ -160,6 +161,7 @@ class NodeReach(Struct, frozen=True, gc=False):
     node_id: str
     reason: str
     since_ns: int | None = None
+    is_stopped: bool = False
 
     def summary(self, event_type: str) -> str:
         words = {

@@ -6,7 +6,7 @@
 from collections.abc import Mapping
 from enum import StrEnum
 from types import MappingProxyType
-from typing import Final
+from typing import Final, Self
 
 from msgspec import Struct
 
@@ -56,12 +56,19 @@ class Reason(Struct, frozen=True, gc=False):
     level:    HEALTHY if it shows that the cluster is healthy, or is only a note
     about:    the member that it is about, "" for the cluster
     evidence: the observation that shows it; None if it follows only from missing messages
+    predicate: for the state of a member, `text` without its subject, such as `does not respond to node1`
     """
 
     text: str
     level: Health
     about: str = ""
     evidence: Observation | None = None
+    predicate: str = ""
+
+    @classmethod
+    def of_member(cls, node: str, predicate: str, level: Health, evidence: Observation | None) -> Self:
+        """Return the reason for the state of a member."""
+        return cls(f"{node} {predicate}.", level, node, evidence, predicate)
 
     @property
     def at_ns(self) -> int | None:
@@ -76,6 +83,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
     since_ns: since when it is lost; None if it is not, or if that is unknown
     label:    what is wrong with it, in a few words, such as `Probably stopped` or `Slow disk`; "" if nothing is
     is_begin_seen: False if it was never seen to take part, so that it may have been lost long before `since_ns`
+    is_stopped: its process is known to have ended, and no better cause was found
     """
 
     id: str
@@ -85,6 +93,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
     since_ns: int | None = None
     label: str = ""
     is_begin_seen: bool = True
+    is_stopped: bool = False
 
     @property
     def took_part_ns(self) -> int | None:
@@ -99,7 +108,7 @@ class MemberHealth(Struct, frozen=True, gc=False):
     @property
     def lost_text(self) -> str:
         """One word for a lost member. One that is known to be stopped is not merely unreachable."""
-        return self.label if self.label == "Stopped" else self.reachability.value.capitalize()
+        return "Stopped" if self.is_stopped else self.reachability.value.capitalize()
 
 
 class Finding(Struct, frozen=True, gc=False, kw_only=True):

@@ -373,6 +373,7 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
 
     Only with `Capabilities.has_hindsight`:
 
+    variant:  a key of the rule's `variants`; "" for its usual texts
     is_lost:  its members take no part in the cluster
     outage:   the whole time without writes that it is about, also while that lasts
     """
@@ -386,6 +387,7 @@ class ProvedCondition(Struct, frozen=True, gc=False, kw_only=True, omit_defaults
     severity: Severity = Severity.WARNING
     detail: str = ""
     value: float | None = None
+    variant: str = ""
     is_lost: bool = False
     outage: Outage | None = None
 

@@ -90,8 +90,7 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
 
 def _words_about_contact(event: Event, subject: str) -> tuple[str, str] | None:
     match event.type, event.body:
-        case "node_unreachable", NodeReach(reason=reason):
-            is_stopped = reason.startswith("it is stopped")
+        case "node_unreachable", NodeReach(reason=reason, is_stopped=is_stopped):
             return (f"{subject} stopped responding", "") if is_stopped else (f"{subject} became unreachable:", reason)
         case "node_reachable" | "status_resumed", _:
             return f"{subject} {'was reachable' if event.type == 'node_reachable' else 'reported'} again", ""

@@ -73,7 +73,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
     status = evidence.status(node)
     role: Role = Role.UNKNOWN if status is None or status.role is Role.LEADER else status.role
     if loss is not None:
-        reason = Reason(f"{node} is not taking part in Raft.", Health.DEGRADED, node, next(iter(loss.evidence), None))
+        reason = Reason.of_member(node, "is not taking part in Raft", Health.DEGRADED, next(iter(loss.evidence), None))
         if loss.cause == "partitioned":
             return MemberHealth(node, role, Reachability.PARTITIONED, reason, loss.since_ns)
         return MemberHealth(node, Role.UNKNOWN, Reachability.UNREACHABLE, reason, loss.since_ns)
@@ -90,7 +90,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership, loss: ProvedC
     else:
         text = "has no leader" if status.leader is None else "has not logged a leader change yet"
     shown_by = None if status is None else evidence.valid[node].report.last_report
-    return MemberHealth(node, role, reachability, Reason(f"{node} {text}.", level, node, shown_by))
+    return MemberHealth(node, role, reachability, Reason.of_member(node, text, level, shown_by))
 
 
 def proved_outages(evidence: Evidence) -> tuple[Outage, ...]:

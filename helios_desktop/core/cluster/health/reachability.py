@@ -51,7 +51,7 @@ def _member(
     role: Role = Role.UNKNOWN,
     since_ns: int | None = None,
 ) -> MemberHealth:
-    reason = Reason(f"{node} {text}.", _LEVELS.get(reachability, Health.DEGRADED), node, shown_by)
+    reason = Reason.of_member(node, text, _LEVELS.get(reachability, Health.DEGRADED), shown_by)
     return MemberHealth(node, role, reachability, reason, since_ns)
 
 

@@ -104,7 +104,7 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
 
 
 def _templates(rule: Rule, incident: Incident, votes: Votes | None, *, is_over: bool) -> list[Step]:
-    variant = rule.variant(incident)
+    variant = rule.variant(incident.clues, incident.nodes)
     advice, review = variant.advice or rule.advice, variant.review or rule.review
     if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
         advice = rule.advice_without_quorum

@@ -19,7 +19,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import Zone, age_text, length_text, minute_text, time_text
 from helios_desktop.core.model.incident import NOTICEABLE_S, Clue, Ending, Incident, Outage
 from helios_desktop.core.model.observation import Kind, Observation, log_line_text
-from helios_desktop.core.model.sentences import as_sentence, in_past_tense, members_text, plural
+from helios_desktop.core.model.sentences import as_sentence, members_text, plural
 from helios_desktop.core.model.timestamps import NS
 
 MIN_RANGE_NS: Final = 60 * NS
@@ -164,7 +164,7 @@ def incident_story(incident: Incident, state: ClusterState, zone: Zone, last_ns:
         why="" if rule is None else _why(incident, rule, is_lasting=is_lasting),
         impact=_impact(incident, until_ns - since_ns, is_lasting=is_lasting),
         marks=() if rule is None else _marks(incident, rule, later_ns, state),
-        evidence=_evidence(incident, state),
+        evidence=_evidence(incident, state, zone),
         steps=(*(advice.quorum_steps(state) if is_lasting and incident.outage else ()), *steps),
         graphs=() if incident.is_logged else _graphs(incident, rule, state),
         is_about_network=rule is not None and rule.is_about_network,
@@ -243,14 +243,14 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
     words = _words(incident)
     if is_lasting and words["who"] == "the leader" and incident.new_leader not in (None, *incident.nodes):
         words["who"] = "the former leader"
-    why = (rule.variant(incident).why or rule.why).format_map(words)
-    why = _capitalized(why if is_lasting else in_past_tense(why, incident.nodes), incident)
+    why = (rule.variant(incident.clues, incident.nodes).why or rule.why).format_map(words)
+    why = _capitalized(why, incident)
     votes, outage = incident.votes, incident.outage
     has_quorum = votes is None or votes.left >= votes.quorum
     if rule.ends and has_quorum and incident.was_leader and incident.new_leader not in (None, *incident.nodes):
         if len(incident.nodes) > 1:
             return f"{why}. The leader was among them, and the others elected a new one."
-        return why + (". The" if "," in why else ", and the") + " other members elected a new leader."
+        return f"{why}. The other members elected a new leader."
     # The votes are those of the cluster, so they say something only about an incident whose members are lost.
     is_loss = not (rule.disturbs or rule.is_planned) and any(clue.kind == LOST_CLUE for clue in incident.clues)
     if votes is not None and is_loss and rule.ends:
@@ -405,7 +405,7 @@ def _last_mark(incident: Incident, rule: Rule) -> str:
     return rule.ends if incident.is_planned or incident.times > 1 else _LAST_MARKS.get(incident.ending, rule.ends)
 
 
-def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ...]:
+def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
     """Return the clues for the cause first. Those of other effects are left out, because the impact has them."""
 
     def order(clue: Clue) -> int:
@@ -435,7 +435,8 @@ def _evidence(incident: Incident, state: ClusterState) -> tuple[EvidenceLine, ..
         alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
     lines: list[EvidenceLine] = []
     for first, *others in alike.values():
-        what, stop, more = in_past_tense(first.text, (*incident.nodes, *state.members)).partition(". ")
+        at_ns = first.at_ns if first.message is None else first.message.received_ns
+        what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
         if names := sorted({clue.node for clue in others} - {first.node, ""}):
             more = f"{more} The same applies to {members_text(names)}.".lstrip()
         quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)

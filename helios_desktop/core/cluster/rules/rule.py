@@ -4,9 +4,9 @@ Health, incidents, alerts, advice, their stories, the graphs and `docs/rules.md`
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from collections.abc import Set as AbstractSet
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Final, Literal, NamedTuple
 
@@ -17,7 +17,7 @@ from helios_desktop.core.cluster.rules.clues import LOST_CLUE
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health, Reachability
-from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import MemberReport, ProvedCondition
 from helios_desktop.core.model.sentences import as_sentence, members_text
 
@@ -112,10 +112,11 @@ class Rule:
     rank:       of two findings, the one with the lower rank explains more
     label:      a few words for the tile of a member
     active:     the headline, and the sentence of an open incident; resolved: that of one that is over
-    why:        how it affects the cluster, as a clause in the present tense. `{who}` is the role of its members
+    why:        a general truth or a past event, so that it is right during and after an incident. It has no full stop.
+                `{who}` is the role of its members
     begins, ends: the first and the last mark of its timeline, in the past tense. `ends` is "" if it has no duration
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
-    variant:    returns more specific texts for an incident
+    variants:   more specific texts, by the suffix of a clue's kind
     advice_without_quorum: what to do instead if too few voters are left, so that the members cannot be changed
     topic:      conditions with the same one share an open incident, whose cause is that of the lowest rank
     leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
@@ -124,6 +125,7 @@ class Rule:
     refutes:    a cause of a lower rank that it replaces in an incident, unless it is only probable
     can_see:    whether the present reports of a member would show it. Without that, an incident is not resolved
     is_detail_of_one: its detail is about one member, so a finding about several has none
+    mentions_writes: its headline already says what happens to writes
     is_planned: it looks like maintenance: a calm line, without an alert
     disturbs:   writes that are slow or stopped while it lasts are its effect, however long it has lasted
     is_permanent: it cannot be undone. Its incident only expires
@@ -145,7 +147,7 @@ class Rule:
     ends: str
     advice: Sequence[Step]
     review: Sequence[Step] | None
-    variant: Callable[[Incident], Variant] = lambda _incident: Variant()
+    variants: Mapping[str, Variant] = field(default_factory=dict, hash=False)
     advice_without_quorum: Sequence[Step] = ()
     topic: str = ""
     leads_to: Sequence[str] = ()
@@ -154,6 +156,7 @@ class Rule:
     refutes: str = ""
     can_see: Callable[[Facts, str], bool] = takes_part
     is_detail_of_one: bool = False
+    mentions_writes: bool = False
     is_planned: bool = False
     disturbs: bool = False
     is_permanent: bool = False
@@ -168,6 +171,15 @@ class Rule:
     def is_erratic(self) -> bool:
         """Whether it harms only now and then, as lost packets do. A few calm seconds do not show its end."""
         return self.disturbs and self.is_about_network
+
+    def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
+        """Return the variant for the latest kind of clue that was found for the cluster, or for all of `nodes`."""
+        for clue in reversed(clues):
+            cause, _colon, suffix = clue.kind.partition(":")
+            covered = {other.node for other in clues if other.kind == clue.kind}
+            if cause == self.name and suffix in self.variants and (not clue.node or covered.issuperset(nodes)):
+                return self.variants[suffix]
+        return Variant()
 
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
         """Return the findings with their sentences. Those that differ only in their members become one.
@@ -211,9 +223,8 @@ class Rule:
     def _logged_clues(self, proved: ProvedCondition) -> tuple[Clue, ...]:
         """Return a clue for the two best lines that show it, and a mark for each member that is lost."""
         node, value = proved.nodes[0] if len(proved.nodes) == 1 else "", proved.value or 0
-        first = Clue(
-            kind=self.name, node=node, text=proved.text, message=next(iter(proved.evidence), None), value=value
-        )
+        kind = f"{self.name}:{proved.variant}" if proved.variant else self.name
+        first = Clue(kind=kind, node=node, text=proved.text, message=next(iter(proved.evidence), None), value=value)
         text = "A related line:"
         clues = [
             first,

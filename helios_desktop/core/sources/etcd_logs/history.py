@@ -60,6 +60,7 @@ class LoggedFault(Struct, frozen=True, gc=False):
     is_probable: bool = False
     is_begin_seen: bool = True
     detail: str = ""
+    variant: str = ""
     value: float | None = None
 
 

@@ -161,6 +161,7 @@ def _condition_changes(history: LogHistory, writers: _Writers) -> Iterator[_Chan
             severity=_severity(fault, outage),
             detail=fault.detail,
             value=fault.value,
+            variant=fault.variant,
             is_lost=fault.is_lost,
             outage=outage,
         )

@@ -11,7 +11,7 @@ RULE = replace(
     label="Requests fail",
     active="requests to {nodes} are failing",
     resolved="requests to {nodes} failed{duration}",
-    why="clients get errors, and no cause was found",
+    why="failed requests return errors to clients. No cause was found",
     begins="Requests began to fail",
     ends="No more failures were logged",
 )

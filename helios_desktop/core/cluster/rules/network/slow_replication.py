@@ -12,7 +12,7 @@ from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.sentences import members_text
 
-_DISK: Final = "probably the disk"
+_DISK_CLUE: Final = "slow_replication:disk"
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
@@ -33,14 +33,15 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 f"{node} applies committed entries late. That does not involve the network.",
                 evidence.valid[node].report,
             )
-            clues.append(Clue(kind="slow_replication:disk", node=node, text=shown, message=report.last_report))
-    is_disk = len(clues) > len(found.nodes) or (incident is not None and incident.detail == _DISK)
+            clues.append(Clue(kind=_DISK_CLUE, node=node, text=shown, message=report.last_report))
+    known = (*clues, *(incident.clues if incident else ()))
+    is_disk = {clue.node for clue in known if clue.kind == _DISK_CLUE}.issuperset(found.nodes)
     yield Finding(
         nodes=found.nodes,
         text=text,
         evidence=found.shown_by,
         since_ns=found.since_ns,
-        detail=_DISK if is_disk else "the disk or the network",
+        detail="probably the disk" if is_disk else "the disk or the network",
         clues=tuple(clues),
     )
 
@@ -60,7 +61,7 @@ RULE = Rule(
     label="Slow",
     active="replication is slow on {nodes} ({detail})",
     resolved="replication was slow on {nodes}{duration} ({detail})",
-    why="messages to and from {who} take too long, and the cause is {detail}",
+    why="a slow disk or network delays the messages to and from a member. The cause was {detail}",
     begins="Round trips became slow",
     ends="New round trips were fast again",
     advice=(

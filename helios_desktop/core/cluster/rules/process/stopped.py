@@ -16,7 +16,7 @@ from helios_desktop.core.cluster.rules.lost_members import (
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Finding, Health
-from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import RECEIVING, Phase
 
 
@@ -100,20 +100,15 @@ _FIND_KILL: Final = Step(
     "Check the system log of {host} for an out-of-memory kill.",
     command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",  # -k would show only the present boot
 )
-
-
-def _variant(incident: Incident) -> Variant:
-    reported = {clue.node for clue in incident.clues if clue.kind == "stopped:reported"}
-    if reported and reported >= set(incident.nodes):
-        why = "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported"
-        return Variant(why, (_START, _READ_LOG), (_READ_LOG,))
-    if not incident.detail or len(incident.nodes) != 1:
-        return Variant()
-    why = "the process of {who} ended ({detail})"
-    if "crashed" in incident.detail:  # so its machine stayed up
-        return Variant(why, (_START, _FIND_CRASH, _FIND_KILL), (_FIND_CRASH, _FIND_KILL))
-    return Variant(why)
-
+_AFTER_CRASH: Final = (_FIND_CRASH, _FIND_KILL)
+_VARIANTS: Final = {
+    "reported": Variant(
+        "the Raft node{pl} of {who} stopped, as {its} gateway{pl} reported", (_START, _READ_LOG), (_READ_LOG,)
+    ),
+    "crashed": Variant("the process{es} of {who} crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
+    "killed": Variant("the process{es} of {who} {was} killed or crashed", (_START, *_AFTER_CRASH), _AFTER_CRASH),
+    "machine_lost": Variant("the machine{pl} of {who} {was} probably lost"),
+}
 
 RULE = Rule(
     name="stopped",
@@ -129,7 +124,7 @@ RULE = Rule(
     begins="{nodes} stopped responding",
     ends="{nodes} responded again",
     advice=(_START, _FIND_EXIT, _FIND_KILL),
-    variant=_variant,
+    variants=_VARIANTS,
     doubt="If the process is running, a firewall is rejecting its connections.",
     review=(
         _FIND_EXIT,

@@ -6,7 +6,7 @@ RULE = cannot_run(
     "damaged_database",
     "Damaged database",
     "a damaged database",
-    why="{who} cannot read the file with {its} keys and values",
+    why="a member cannot start unless it can read the file with its keys and values",
     advice=(CHECK_DISK, *REPLACE),
     review=CHECK_DISK,
 )

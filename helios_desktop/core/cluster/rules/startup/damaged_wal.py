@@ -6,7 +6,7 @@ RULE = cannot_run(
     "damaged_wal",
     "Damaged WAL",
     "a damaged WAL",
-    why="{who} cannot read the entries and votes on {its} disk",
+    why="a member cannot start unless it can read the entries and votes on its disk",
     advice=(CHECK_DISK, *REPLACE),
     review=CHECK_DISK,
 )

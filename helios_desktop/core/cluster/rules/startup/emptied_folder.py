@@ -7,7 +7,7 @@ RULE = cannot_run(
     "emptied_folder",
     "Empty data folder",
     "an empty or outdated data folder",
-    why="the cluster does not take {who} back without the entries that were confirmed before",
+    why="a cluster does not take a member back without the entries that it has confirmed",
     advice=(
         Step(
             "Check that the disk of {node} is mounted, and that --data-dir is right.",

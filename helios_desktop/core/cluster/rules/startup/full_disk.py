@@ -9,7 +9,7 @@ RULE = cannot_run(
     "full_disk",
     "Full disk",
     "a full disk",
-    why="{who} {has} to write each entry to disk before confirming it",
+    why="a member has to write each entry to disk before confirming it",
     advice=(
         Step("Check the file system of {node}.", "It may also have run out of inodes.", _SPACE),
         Step(

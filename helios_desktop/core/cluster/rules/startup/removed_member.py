@@ -9,7 +9,7 @@ RULE = cannot_run(
     "removed_member",
     "Removed",
     "an earlier removal from the cluster",
-    why="the data folder of {who} has a member ID that the cluster never accepts again",
+    why="a cluster never accepts the ID of a removed member again",
     advice=(
         Step(
             "Check whether {node} should be a member.",

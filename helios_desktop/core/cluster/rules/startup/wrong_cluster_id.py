@@ -7,7 +7,7 @@ RULE = cannot_run(
     "wrong_cluster_id",
     "Wrong cluster ID",
     "another cluster's ID",
-    why="the data folder of {who} belongs to another cluster, so that the peers ignore all messages",
+    why="peers ignore a member whose data folder belongs to another cluster",
     advice=(
         Step(
             "Find out which members have the data that you need.",

@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.rules.storage.space import (
     COUNT_KEYS,
     FREE_SPACE,
     find_lack_of_space,
-    remedy,
+    remedies,
 )
 
 RULE = Rule(
@@ -26,7 +26,7 @@ RULE = Rule(
     label="Filling up",
     active="the database is filling up",
     resolved="the database was filling up{duration} ({detail})",
-    why="the database keeps growing towards its quota, at which it would reject all writes",
+    why="a database that keeps growing reaches its quota, and then rejects all writes",
     begins="The database began to run out of space",
     ends="It was no longer running out of space",
     advice=(
@@ -38,7 +38,7 @@ RULE = Rule(
         *FREE_SPACE,
         Step("If the data needs that much space, raise --quota-backend-bytes on all members."),
     ),
-    variant=remedy,
+    variants=remedies(),
     review=(CHECK_SIZES,),
     graphs=("keys", "history", "quota"),
     can_see=is_measured,

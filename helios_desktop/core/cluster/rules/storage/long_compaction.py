@@ -115,6 +115,7 @@ RULE = Rule(
     label="Long compaction",
     active="a compaction is {probably}blocking writes {where}",
     resolved="a compaction {probably}blocked writes {where}{duration}",
+    mentions_writes=True,
     why="writes wait during each step in which old versions are deleted",
     begins="The compaction began",
     ends="It no longer blocked writes",

@@ -4,7 +4,7 @@ from functools import partial
 
 from helios_desktop.core.cluster.rules.metrics import NEARLY_FULL, quota_share
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Scope, Step, is_measured
-from helios_desktop.core.cluster.rules.storage.space import FREE_SPACE, find_lack_of_space, remedy
+from helios_desktop.core.cluster.rules.storage.space import FREE_SPACE, find_lack_of_space, remedies
 from helios_desktop.core.model.report import MemberReport
 
 
@@ -24,14 +24,14 @@ RULE = Rule(
     label="Nearly full",
     active="the database is nearly full",
     resolved="the database was nearly full{duration} ({detail})",
-    why="the database is close to its quota, at which it would reject all writes",
+    why="a database that reaches its quota rejects all writes",
     begins="The database came close to its quota",
     ends="It was no longer nearly full",
     advice=(
         *FREE_SPACE,
         Step("If the data needs that much space, raise the quota.", "It is the same for all members."),
     ),
-    variant=remedy,
+    variants=remedies(),
     review=(
         Step(
             "Check that the history is compacted regularly,",

@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.rules.storage.space import (
     KEYS,
     content_clues,
     find_content,
-    remedy,
+    remedies,
 )
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding, Health
@@ -45,7 +45,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if content is not None and not content.is_probable:
             detail = _FULL_OF.get(content.kind, detail)
     clue = Clue(kind="no_space", text=text, message=alarm.observation, value=percent or 0)
-    if detail == "space alarm" and alarm.value.node in shares:
+    if percent is None and alarm.value.node in shares:
         text += f" Its database uses only {with_unit(round(100 * shares[alarm.value.node]), '%')} of its quota now."
     yield Finding(
         text=f"{text} Reading and deleting still work. Writes are refused until the alarm is disarmed.",
@@ -67,6 +67,7 @@ RULE = Rule(
     label="No space",
     active="writes are refused ({detail})",
     resolved="a {detail} blocked writes",
+    mentions_writes=True,
     why="an alarm blocks all requests except reads and deletes, until it is disarmed",
     begins="The alarm was raised",
     ends="The alarm was disarmed",
@@ -79,7 +80,7 @@ RULE = Rule(
         *FREE_SPACE,
         _DISARM,
     ),
-    variant=lambda incident: remedy(incident, (_DISARM,)),
+    variants=remedies(_DISARM),
     review=(
         Step(
             "Check how much space is left.",

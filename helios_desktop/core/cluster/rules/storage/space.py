@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.rules.trend import SteadyRise, steady_rise
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import MemberReport, Usage
 from helios_desktop.core.model.timestamps import NS
 
@@ -258,7 +258,6 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     )
 
 
-def remedy(incident: Incident, last: tuple[Step, ...] = ()) -> Variant:
-    """Return the advice for what was last found to fill the database, followed by `last`."""
-    kinds = (clue.kind.partition(":")[2] for clue in reversed(incident.clues) if clue.cause == incident.cause)
-    return Variant(advice=next(((*REMEDIES[kind], *last) for kind in kinds if kind in REMEDIES), ()))
+def remedies(*last: Step) -> dict[str, Variant]:
+    """Return the advice for each kind of content that can fill the database, followed by `last`."""
+    return {kind: Variant(advice=(*steps, *last)) for kind, steps in REMEDIES.items()}

@@ -48,6 +48,8 @@ _DETAILS: Final = {
     ProcessEnd.UNNOTICED: "no shutdown logged",
 }
 """For the ends that “stopped” alone would make sound deliberate."""
+_VARIANTS: Final = {ProcessEnd.CRASHED: "crashed", ProcessEnd.KILLED: "killed", ProcessEnd.MACHINE_LOST: "machine_lost"}
+"""The keys of the variants of the rule `stopped`."""
 
 
 @dataclass(slots=True, eq=False)
@@ -83,6 +85,7 @@ class Downtime:
             text=self.ending.value.format(name=name),
             lines=tuple(entry.line for entry in self.evidence),
             detail=_DETAILS.get(self.ending, ""),
+            variant=_VARIANTS.get(self.ending, ""),
             is_lost=True,
             is_probable=is_seen_by_peers,
             is_begin_seen=self.ended[1] - self.ended[0] < _EXACT_NS,
