@@ -35,8 +35,7 @@ def incident_row(moment: Moment, incident: Incident, width: int) -> Content:
         end = "ongoing" if incident.back_ns is None else "recovering"
     else:
         end = "end unknown"
-    what, _separator, more = moment.names.shorten(incident.sentence).partition("; ")
-    text = line((what, STRONG if is_open else ""), (more and f"; {more}", QUIET))
+    text = moment.names.shorten(incident.sentence), STRONG if is_open else ""
     sign = f" {SEVERITY_SIGNS[incident.severity]} ", colour
     return spread(line(_time(moment, incident.since_ns), sign, text), (end, colour), width)
 

@@ -93,6 +93,7 @@ class Bar:
     text: str
     title: str
     since_ns: int
+    length: str
 
 
 def lane(
@@ -129,9 +130,10 @@ def add_bar(
         x, since_ns, length = last.x, bars.pop().since_ns, ""
     is_named = kind in ("leader", "lost", "affected") or (kind == "candidate" and end - x >= _NAMED_WIDTH)
     text = name if is_named else ""
-    title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {length or duration_text(times[1] - since_ns)}"
+    length = length or duration_text(times[1] - since_ns)
+    title = f"{name}, {clock.time(since_ns)} to {clock.time(times[1])}, {length}"
     width = round(max(end - x, _MIN_WIDTH), 2)
-    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns))
+    bars.append(Bar(kind, round(min(x, 100 - _MIN_WIDTH), 2), width, text, title, since_ns, length))
 
 
 # --- Graphs -----------------------------------------------------------------------------------------------------------
@@ -435,7 +437,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
     if summary.end.has_hindsight:  # without graphs, nothing else would show the outages
         stops = [bar for bar in _shades(summary, span, clock) if bar.kind == "stop"]
         for bar in stops:
-            bar.kind, bar.text = "lost", bar.title.rpartition(", ")[2]
+            bar.kind, bar.text = "lost", bar.length
         lanes += [("No writes", stops)] * bool(stops)
     graphs = [graph(*found, span, summary.end, colours, during) for found in curves.graphs()]
     marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]

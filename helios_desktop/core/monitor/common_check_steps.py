@@ -217,7 +217,8 @@ class GatewayChecks:
         session, credentials = self._session, self._session.endpoint.credentials
         if not (credentials.has_login or credentials.token):
             advice = "Set a username (--user) or a token."
-            return Verdict(Outcome.FAILED, "No username or token given.", advice, Cause.BAD_CREDENTIALS)
+            title = "No username or token given"
+            return Verdict(Outcome.FAILED, f"{title}.", advice, Cause.BAD_CREDENTIALS, title=title)
         started = await session.start()
         if isinstance(started, GatewaySession):
             started.poll(frozenset({Status}))  # if none is pushed, the response shows why

@@ -2,6 +2,8 @@
 
 from collections.abc import AsyncGenerator, Callable, Sequence
 
+from msgspec.structs import asdict
+
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.check_results import (
@@ -55,14 +57,4 @@ async def check(
             took_s = 0.0 if found.outcome is Outcome.SKIPPED else (now_ns() - started_ns) / NS
             if found.outcome is Outcome.FAILED:
                 failed_step = step
-            yield CheckResult(
-                gateway,
-                step,
-                found.outcome,
-                took_s,
-                found.text,
-                found.advice,
-                found.cause,
-                found.brief,
-                found.diagnosis,
-            )
+            yield CheckResult(gateway, step, took_s=took_s, **asdict(found))

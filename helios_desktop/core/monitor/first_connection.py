@@ -97,6 +97,7 @@ class FirstConnection:
         self._connected_ns: dict[str, int] = {}
         self._failures: dict[str, ConnectionFailure] = {}
         self._last_errors: dict[str, str] = {}
+        self._outage_reasons: set[str] = set()
         self._state = ClusterState()
         self.is_established = False
         self.failure: ConnectionFailure | None = None
@@ -129,10 +130,8 @@ class FirstConnection:
                 reasons = {
                     condition.text for observer in state.observers.values() for condition in observer.report.conditions
                 }
-                if self.outage is None or any(
-                    reason in failure.sentence and reason not in self.outage.sentence for reason in reasons
-                ):
-                    self.outage = failure
+                if self.outage is None or not reasons <= self._outage_reasons:
+                    self.outage, self._outage_reasons = failure, reasons
             else:
                 self.failure = failure
 

@@ -70,6 +70,7 @@ class Verdict(Struct, frozen=True):
     text:   a whole sentence: what was found
     advice: the next step for the user, "" for none
     brief:  what was found in a word or two, for a list without the sentences; "" if the step's name says it all
+    title, reason: as in `FailureMessage`; `title` is "" if `text` is not such a message
     """
 
     outcome: Outcome
@@ -78,6 +79,8 @@ class Verdict(Struct, frozen=True):
     cause: Cause = Cause.NONE
     brief: str = ""
     diagnosis: Diagnosis = Diagnosis.NONE
+    title: str = ""
+    reason: str = ""
 
 
 class CheckResult(Struct, frozen=True):
@@ -88,7 +91,7 @@ class CheckResult(Struct, frozen=True):
     text:    a whole sentence: what was found
     advice:  the next step for the user, "" for none
     cause:   why it failed, or why there is a warning
-    brief:   see `Verdict`
+    brief, title, reason: see `Verdict`
     """
 
     gateway: str
@@ -100,6 +103,8 @@ class CheckResult(Struct, frozen=True):
     cause: Cause = Cause.NONE
     brief: str = ""
     diagnosis: Diagnosis = Diagnosis.NONE
+    title: str = ""
+    reason: str = ""
 
 
 def ok(text: str, brief: str = "") -> Verdict:
@@ -120,7 +125,15 @@ def note(text: str, advice: str = "", cause: Cause = Cause.NONE) -> Verdict:
 def failed(failure: Failure, server: str = SERVER) -> Verdict:
     """Return the finding of a step that failed. See `explain` for `server`."""
     message = failure.message(server)
-    return Verdict(Outcome.FAILED, message.sentence, message.next_step, failure.cause, diagnosis=failure.diagnosis)
+    return Verdict(
+        Outcome.FAILED,
+        message.sentence,
+        message.next_step,
+        failure.cause,
+        diagnosis=failure.diagnosis,
+        title=message.title,
+        reason=message.reason,
+    )
 
 
 def step_name(step: CheckStep) -> str:

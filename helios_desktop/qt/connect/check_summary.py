@@ -57,20 +57,27 @@ _TLS_PROBLEMS: Final = {
     Diagnosis.NODE_DISTRUSTS_SERVER: ("Server certificate not trusted", "address"),
 }
 """The title, and the row of the form that can fix the problem; "" for the usual ones."""
-_FOR_THE_DIALOG: Final = (
-    (r" \(--[a-z, -]+\)", ""),
-    (r"with --metrics-port", "as the metrics port"),
-    (r"connect with ssh://", "choose etcd over SSH"),
-    (r"For etcd, write etcd://HOST:PORT|If this is etcd, use etcd://\S+(?=\.)", "For etcd, choose etcd above"),
-    (r"; for etcd, use etcd:// without certificates| The new file is used without a restart\.", ""),
-    (r"`([^`]*)`", r"“\1”"),
-    (r"etcds://", "https://"),
-    (r"ssh://(?=USER|HOST)", ""),
-    (r"Reconnect\b", "Test again"),
-    (r"reconnect\b|sign in again", "test again"),
+_CHOOSE_ETCD: Final = "For etcd, choose etcd above."
+_ADVICE: Final = {
+    Diagnosis.CLIENT_CERTIFICATE_REQUIRED: "Set a client certificate and its key.",
+    Diagnosis.CLIENT_CERTIFICATE_EXPIRED: "Renew it.",
+    Diagnosis.UNKNOWN_ISSUER: "Set the file of that CA.",
+    Diagnosis.WRONG_SERVER_NAME: "Connect to one of these, or set it as the TLS name.",
+    Diagnosis.CA_EXPIRED: "Renew the CA, and replace the CA file.",
+    Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://.",
+    Diagnosis.PORT_REQUIRES_TLS: "Set the CA file and a client certificate, or use https://.",
+    Diagnosis.PORT_MAY_REQUIRE_TLS: f"If the port requires TLS, use https://. {_CHOOSE_ETCD}",
+    Diagnosis.SUDO_WRONG_PASSWORD: "Test again to enter it again.",
+}
+_ADVICE_BY_CAUSE: Final = {
+    Cause.NOT_HELIOS: f"Check the port, and whether it should be https:// instead of http://. {_CHOOSE_ETCD}",
+    Cause.SSH_DENIED: "Check the user (USER@HOST) and your key (`ssh-add -l`), then test again.",
+    Cause.SSH_CANCELLED: "Test again to be asked again.",
+}
+_METRICS_ADVICE: Final = (
+    "Specify the port of etcd's --listen-metrics-urls as the metrics port. If it listens only on 127.0.0.1, "
+    "choose etcd over SSH."
 )
-"""The advice is written for the command line, and for a connection that is open."""
-_TITLE_AND_REST: Final = re.compile(r"(.*?)(?:: (.*)\.| \((?!DNS\)|\d\w\w\))(.*)\)\.|\.)")
 
 
 class SummaryRow(NamedTuple):
@@ -113,7 +120,7 @@ def summarise(check: ClusterCheck, now_ns: int) -> CheckSummary:
     """Return the summary of a test that has ended."""
     summary = _ready(check) if check.is_ready else _failed(check, now_ns)
     members = () if check.state is None else tuple(_member_rows(check.state))
-    return replace(summary, steps=_step_rows(check), members=members, advice=_for_the_dialog(summary.advice))
+    return replace(summary, steps=_step_rows(check), members=members)
 
 
 def details_text(check: ClusterCheck) -> str:
@@ -177,7 +184,7 @@ def _step_row(check: ClusterCheck, step: CheckStep, found: dict[Address, CheckRe
 
 
 def _note(address: Address, result: CheckResult, servers: int) -> str:
-    return f"{f'{address.name}: ' if servers > 1 else ''}{result.text} {_for_the_dialog(result.advice)}".rstrip()
+    return f"{f'{address.name}: ' if servers > 1 else ''}{result.text} {_advice(result)}".rstrip()
 
 
 def _ready(check: ClusterCheck) -> CheckSummary:
@@ -213,11 +220,11 @@ def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
 def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     config = check.config
     address, failure = next(iter(check.failures.items()))
-    parts = _TITLE_AND_REST.fullmatch(failure.text)
-    title, rest = (failure.text, "") if parts is None else (parts[1], parts[2] or parts[3] or "")
-    rest = rest.removeprefix(f"{address.host_and_port}: ")
+    title = failure.title or f"{step_name(failure.step)} check failed"
+    rest = failure.reason.removeprefix(f"{address.host_and_port}: ")
     is_prose = rest.partition(" ")[0].isalpha()  # otherwise it may begin with the name of a host or user
     detail = as_sentence(rest, "" if is_prose else rest) if rest else ""
+    detail = detail if failure.title else failure.text
     same = [other.name for other, result in check.failures.items() if result.cause is failure.cause]
     if len(same) < len(check.results) and failure.cause is not Cause.BAD_CREDENTIALS:
         detail = f"At {members_text(same)}. {detail}".rstrip()
@@ -226,7 +233,7 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     )
     field = "jump_host" if is_at_jump_host else _field_of(failure, address)
     title = "Jump host does not respond" if is_at_jump_host else _TITLES.get(failure.cause, title)
-    summary = CheckSummary(title, detail, Outcome.FAILED, advice=failure.advice, field=field)
+    summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure), field=field)
     if summary.field in {"username", "password"} and not (config.credentials.has_login or config.credentials.token):
         if failure.cause is Cause.BAD_CREDENTIALS:
             advice = "Enter the username and the password of an etcd user."
@@ -268,7 +275,9 @@ def _field_of(failure: CheckResult, address: Address) -> str:
             return "address"
 
 
-def _for_the_dialog(advice: str) -> str:
-    for pattern, text in _FOR_THE_DIALOG:
-        advice = re.sub(pattern, text, advice)
-    return advice
+def _advice(result: CheckResult) -> str:
+    """Return the dialog's own advice if the usual one is written for the command line or for an open connection."""
+    if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE:
+        return _METRICS_ADVICE
+    own = _ADVICE_BY_CAUSE.get(result.cause) if result.diagnosis is Diagnosis.NONE else _ADVICE.get(result.diagnosis)
+    return re.sub(r"`([^`]*)`", r"“\1”", own if own and result.title else result.advice)

@@ -180,7 +180,7 @@ def _took_over(sentence: str, incident: Incident) -> tuple[str, str] | None:
         return None
     is_short = 0 < outage.shortest_ns <= (outage.longest_ns or 0) <= _LONGEST_ELECTION_NS
     is_election = outage.is_leaderless and outage.is_proved and is_short
-    when = f"after {outage.text}.".replace("after up to", "within")
+    when = f"after {outage.text}."
     return (sentence.removesuffix("."), when) if is_election else None
 
 

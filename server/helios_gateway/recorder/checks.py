@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.config.setting_reader import Mistake
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS
 
@@ -23,7 +23,7 @@ def why_not_observing(state: ClusterState, now_ns: int) -> str:
     is_known = health.writes is Writes.STOPPED or any(map(is_reporting, state.observers.values()))
     if state.members and is_known and not is_state_old(state, now_ns):
         return ""
-    if health.detail == health.writes_text:  # the headline is about an open incident, so neither gives the reason
+    if health.level is Health.DEGRADED:  # headline and detail are about an open incident, so neither gives the reason
         return "No member is reporting."
     return health.detail or health.headline
 

@@ -16,7 +16,7 @@ from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.health import ClusterHealth
+from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.recorded import describe_run, journal_of, watch
@@ -187,6 +187,6 @@ async def test_monitor_that_keeps_failing_is_not_ready_between_its_failures(
 
 
 def test_open_incident_does_not_hide_that_no_member_reports(monkeypatch: pytest.MonkeyPatch) -> None:
-    health = ClusterHealth(headline="m1 is probably starved of CPU", detail=ClusterHealth().writes_text)
+    health = ClusterHealth(Health.DEGRADED, "m1 is probably starved of CPU")
     monkeypatch.setattr(checks, "assess", lambda _state, _now_ns: health)
     assert why_not_observing(ClusterState(), 0) == "No member is reporting."

@@ -341,7 +341,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
         event(12, "state_change", StateChange("Candidate", "Leader", 2), "node2"),
         event(12, "leader_change", LeaderChange("node1", "node2", 2), "node2"),
         event(13, "status_timeout", NodeReach("node1", "no status")),
-        event(14, "node_unreachable", NodeReach("node1", "it is stopped, according to its own gateway")),
+        event(14, "node_unreachable", NodeReach("node1", "it is stopped", is_stopped=True)),
         event(40, "error", ServerError("Failed to retrieve cluster status", node_stopped=True)),
         event(50, "node_reachable", NodeReach("node1", "")),
         event(50, "node_restarted", NodeRestarted("node1", 20 * NS, NS)),

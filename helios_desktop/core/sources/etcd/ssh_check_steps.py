@@ -65,11 +65,11 @@ async def _with_reason(failure: Failure, route: SshRoute) -> Verdict:
     with suppress(CallError):
         log = await route.read_log(LAST_WEEK)
         if reason := reason_in(log_end_of(log.files, log.now_ns, "")):
-            return replace(verdict, text=f"{verdict.text} {reason}", advice=WAY_OUT_ADVICE)
+            return replace(verdict, text=f"{verdict.text} {reason}", advice=WAY_OUT_ADVICE, title="")
         if failure.cause is Cause.REFUSED and (found := route.prepared_site().distribution) is not None:
             text = f"{found.name} is installed, but its etcd does not seem to run. {verdict.text}"
             advice = "Start it, or name another node, whose member shows what happened."
-            return replace(verdict, text=f"{text} No reason was found in a log.", advice=advice)
+            return replace(verdict, text=f"{text} No reason was found in a log.", advice=advice, title="")
     return verdict
 
 

@@ -1,7 +1,7 @@
 """Why a connection fails, and the message for the user. `retry.py` decides whether it is retried."""
 
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
 
@@ -13,154 +13,176 @@ _OWN_FILES: Final = (
     "Or set a CA file, a client certificate and its key on this machine: SSH then only forwards the port."
 )
 
-_MESSAGES: Final[dict[Cause, tuple[str, str]]] = {
-    Cause.NONE: ("", ""),
-    Cause.ASKED: ("Disconnected by you.", ""),
-    Cause.UNKNOWN_HOST: ("Host not found (DNS).", "Check the address and your network connection."),
-    Cause.REFUSED: (
-        "Connection refused: nothing is listening on that port.",
+
+class _Texts(NamedTuple):
+    title: str
+    next_step: str
+    reason: str = ""
+
+
+_MESSAGES: Final = {
+    Cause.NONE: _Texts("", ""),
+    Cause.ASKED: _Texts("Disconnected by you", ""),
+    Cause.UNKNOWN_HOST: _Texts("Host not found (DNS)", "Check the address and your network connection."),
+    Cause.REFUSED: _Texts(
+        "Connection refused",
         "Check the port, and that the {server} is running.",
+        "nothing is listening on that port",
     ),
-    Cause.UNREACHABLE: ("{server} unreachable.", "Check the network path to the {server}."),
-    Cause.TIMEOUT: ("Connection timed out.", "Check the address; a firewall may be dropping packets."),
-    Cause.NO_RESPONSE: (
-        "Timed out: the {server} accepts connections, but does not respond.",
+    Cause.UNREACHABLE: _Texts("{server} unreachable", "Check the network path to the {server}."),
+    Cause.TIMEOUT: _Texts("Connection timed out", "Check the address; a firewall may be dropping packets."),
+    Cause.NO_RESPONSE: _Texts(
+        "Timed out",
         "Check its log: it may be frozen, waiting for a quorum after starting, or at its open file limit.",
+        "the {server} accepts connections, but does not respond",
     ),
-    Cause.TLS: (
-        "TLS connection failed.",
+    Cause.TLS: _Texts(
+        "TLS connection failed",
         "Check the CA file, the client certificate, and the TLS settings of the {server}.",
     ),
-    Cause.PROXY: (
-        "The proxy did not connect to the {server}.",
+    Cause.PROXY: _Texts(
+        "The proxy did not connect to the {server}",
         "Check HTTPS_PROXY, or add the host to NO_PROXY to connect without the proxy.",
     ),
-    Cause.PLAIN_TEXT: (
-        "Blocked: your password or token would be sent unencrypted.",
+    Cause.PLAIN_TEXT: _Texts(
+        "Blocked",
         "Use https://, or allow an unencrypted connection to this host.",
+        "your password or token would be sent unencrypted",
     ),
-    Cause.BAD_CREDENTIALS: ("Login failed: wrong username, password or token.", "Check them, and sign in again."),
-    Cause.TOO_MANY_LOGINS: ("Too many failed logins.", "Wait a few minutes, then try again."),
-    Cause.REST_REFUSED: (
-        "The {server} refuses REST requests, so some data is missing.",
+    Cause.BAD_CREDENTIALS: _Texts(
+        "Login failed", "Check them, and sign in again.", "wrong username, password or token"
+    ),
+    Cause.TOO_MANY_LOGINS: _Texts("Too many failed logins", "Wait a few minutes, then try again."),
+    Cause.REST_REFUSED: _Texts(
+        "The {server} refuses REST requests, so some data is missing",
         "Sign in again. If that does not help, check that this user is an administrator.",
     ),
-    Cause.NOT_ADMIN: (
-        "Access denied: this {server} requires the admin role.",
+    Cause.NOT_ADMIN: _Texts(
+        "Access denied",
         "Sign in as an administrator.",
+        "this {server} requires the admin role",
     ),
-    Cause.NOT_FOUND: (
-        "Not found (404): wrong path, or the {server} does not know this node.",
+    Cause.NOT_FOUND: _Texts(
+        "Not found (404)",
         "Check host, port and path of the address. For etcd, write etcd://HOST:PORT.",
+        "wrong path, or the {server} does not know this node",
     ),
-    Cause.NOT_HELIOS: (
-        "This is not a Helios {server}.",
+    Cause.NOT_HELIOS: _Texts(
+        "This is not a Helios {server}",
         "Check the port, and whether it should be https:// instead of http://. For etcd, write etcd://HOST:PORT.",
     ),
-    Cause.OTHER_CLUSTER: (
-        "Not watched: a {server} had this address earlier, but it may belong to another cluster now.",
+    Cause.OTHER_CLUSTER: _Texts(
+        "Not watched",
         "Add the address of a running {server}.",
+        "a {server} had this address earlier, but it may belong to another cluster now",
     ),
-    Cause.SERVER_ERROR: (
-        "The {server} returned a server error (5xx).",
+    Cause.SERVER_ERROR: _Texts(
+        "The {server} returned a server error (5xx)",
         "If it persists, check the {server}'s log.",
     ),
-    Cause.SERVER_CLOSED: ("The {server} closed the connection.", "If it persists, check the {server}'s log."),
-    Cause.LOGIN_EXPIRED: ("Your session expired.", "Sign in again."),
-    Cause.REVOKED: (
-        "Your session was revoked: signed out elsewhere, or access removed.",
+    Cause.SERVER_CLOSED: _Texts("The {server} closed the connection", "If it persists, check the {server}'s log."),
+    Cause.LOGIN_EXPIRED: _Texts("Your session expired", "Sign in again."),
+    Cause.REVOKED: _Texts(
+        "Your session was revoked",
         "Sign in again. If that fails, ask the {server}'s administrator.",
+        "signed out elsewhere, or access removed",
     ),
-    Cause.TOO_SLOW: (
-        "Disconnected: this client could not keep up, and messages were dropped.",
+    Cause.TOO_SLOW: _Texts(
+        "Disconnected",
         "If it persists, turn off subscriptions you do not need, or check the load of this machine.",
+        "this client could not keep up, and messages were dropped",
     ),
-    Cause.TOO_MANY: (
-        "Disconnected: rate limit exceeded.",
+    Cause.TOO_MANY: _Texts(
+        "Disconnected",
         "It reconnects after a pause. If it persists, please report this bug.",
+        "rate limit exceeded",
     ),
-    Cause.UPDATE_NEEDED: (
-        "This program is older than the recorder.",
+    Cause.UPDATE_NEEDED: _Texts(
+        "This program is older than the recorder",
         "Update Helios Desktop on this machine. Until then, use the recorder's web page.",
     ),
-    Cause.SILENT: (
-        "Connection timed out: no data and no reply to pings.",
+    Cause.SILENT: _Texts(
+        "Connection timed out",
         "Check the network path to the {server}, and that it is running.",
+        "no data and no reply to pings",
     ),
-    Cause.HUB_NOT_RUNNING: (
-        "Connected, but the gateway sends nothing: its WebSocket hub is not running.",
+    Cause.HUB_NOT_RUNNING: _Texts(
+        "Connected, but the gateway sends nothing",
         "Restart the gateway, and make sure that it starts its WebSocket hub (Gateway.Start).",
+        "its WebSocket hub is not running",
     ),
-    Cause.RAFT_NOT_ENABLED: (
-        "Connected, but Raft is not enabled on this node.",
+    Cause.RAFT_NOT_ENABLED: _Texts(
+        "Connected, but Raft is not enabled on this node",
         "Start the node with Raft enabled, or connect to the gateway of another node.",
     ),
-    Cause.NO_STATUS: (
-        "Connected, but no status received.",
+    Cause.NO_STATUS: _Texts(
+        "Connected, but no status received",
         "Check the {server}'s log for status errors; Raft may be disabled.",
     ),
-    Cause.STATUS_TIMED_OUT: (
-        (
-            "The {server} is running and serves metrics, but no status: it is probably waiting for a quorum, or for "
-            "its disk."
-        ),
+    Cause.STATUS_TIMED_OUT: _Texts(
+        "The {server} is running and serves metrics, but no status",
         "Start any stopped members. If all are running, check its log.",
+        "it is probably waiting for a quorum, or for its disk",
     ),
-    Cause.STATUS_BY_REST: (
-        "No status over WebSocket; polling over REST instead.",
+    Cause.STATUS_BY_REST: _Texts(
+        "No status over WebSocket; polling over REST instead",
         "Short events between two polls may be missed. Check the {server}'s log.",
     ),
-    Cause.SOCKET_BLOCKED: (
-        "WebSocket blocked; polling over REST every few seconds.",
+    Cause.SOCKET_BLOCKED: _Texts(
+        "WebSocket blocked; polling over REST every few seconds",
         "Let the proxy forward WebSocket upgrades for /ws/cluster, or bypass it.",
     ),
-    Cause.MESSAGE_TOO_BIG: (
-        "The {server} sent a message that is too large; it was ignored.",
+    Cause.MESSAGE_TOO_BIG: _Texts(
+        "The {server} sent a message that is too large; it was ignored",
         "Turn off subscriptions you do not need, and check the {server} for unusually many members or metrics.",
     ),
-    Cause.TOO_MUCH_DATA: (
-        "Disconnected: the {server} sent more data than the limit.",
+    Cause.TOO_MUCH_DATA: _Texts(
+        "Disconnected",
         "It reconnects after a pause. No working {server} sends that much: check its log, and who controls it.",
+        "the {server} sent more data than the limit",
     ),
-    Cause.SSH_UNREACHABLE: (
-        "SSH connection failed, so the state of the {server} is unknown.",
+    Cause.SSH_UNREACHABLE: _Texts(
+        "SSH connection failed, so the state of the {server} is unknown",
         "Check that the machine is running, and that `ssh` reaches it in a terminal.",
     ),
-    Cause.SSH_DENIED: (
-        "SSH login failed.",
+    Cause.SSH_DENIED: _Texts(
+        "SSH login failed",
         "Check the user (ssh://USER@HOST) and your key (`ssh-add -l`), then reconnect.",
     ),
-    Cause.SSH_HOST_KEY: (
-        "SSH host key not trusted.",
+    Cause.SSH_HOST_KEY: _Texts(
+        "SSH host key not trusted",
         "Log in once with `ssh` in a terminal, as the user that runs this program, and check the fingerprint.",
     ),
-    Cause.SSH_CANCELLED: ("SSH login cancelled.", "Reconnect to be asked again."),
-    Cause.SSH_UNUSABLE: ("SSH cannot be used.", "Check that `ssh HOST true` works in a terminal, then reconnect."),
-    Cause.SUDO: (
-        "SSH works, but sudo failed, and only root can read etcd's key.",
+    Cause.SSH_CANCELLED: _Texts("SSH login cancelled", "Reconnect to be asked again."),
+    Cause.SSH_UNUSABLE: _Texts("SSH cannot be used", "Check that `ssh HOST true` works in a terminal, then reconnect."),
+    Cause.SUDO: _Texts(
+        "SSH works, but sudo failed, and only root can read etcd's key",
         f"Use an account that can run `sudo bash`. {_OWN_FILES}",
     ),
-    Cause.NO_ETCD: (
-        "SSH works, but no etcd was found on this machine.",
+    Cause.NO_ETCD: _Texts(
+        "SSH works, but no etcd was found on this machine",
         "Name a control plane node. For a non-standard port, use ssh://HOST/127.0.0.1:PORT.",
     ),
-    Cause.SLEPT: (
-        "Disconnected: this machine was asleep or frozen.",
+    Cause.SLEPT: _Texts(
+        "Disconnected",
         "It reconnects automatically; the missing time shows as a gap.",
+        "this machine was asleep or frozen",
     ),
-    Cause.INTERNAL_ERROR: (
-        "Disconnected: internal error in Helios Desktop.",
+    Cause.INTERNAL_ERROR: _Texts(
+        "Disconnected",
         "It reconnects after a pause. The log has the details; please report this bug.",
+        "internal error in Helios Desktop",
     ),
 }
 _ROLES: Final = "https://etcd.io/docs/v3.5/op-guide/authentication/rbac/"
 _MEMBER_MESSAGES: Final = {
-    Cause.NOT_FOUND: ("This is not the client port of etcd.", "Check the port; it is 2379 by default."),
-    Cause.SERVER_ERROR: ("The member returned an error.", "If it persists, check the member's log."),
-    Cause.BAD_CREDENTIALS: ("Login failed.", "Check the username and the password of the etcd user."),
-    Cause.NOT_ADMIN: (
-        "Access denied: this etcd user lacks a role.",
+    Cause.NOT_FOUND: _Texts("This is not the client port of etcd", "Check the port; it is 2379 by default."),
+    Cause.SERVER_ERROR: _Texts("The member returned an error", "If it persists, check the member's log."),
+    Cause.BAD_CREDENTIALS: _Texts("Login failed", "Check the username and the password of the etcd user."),
+    Cause.NOT_ADMIN: _Texts(
+        "Access denied",
         f"Grant it the role root ({_ROLES}). Without --user, the user is the common name of the client certificate.",
+        "this etcd user lacks a role",
     ),
 }
 """They replace the messages above for the members of etcd."""
@@ -259,10 +281,13 @@ class FailureMessage:
 
     sentence:  what happened, with the detail in brackets
     next_step: what to do about it, "" for nothing
+    title, reason: the two parts of `sentence`, without full stops
     """
 
     sentence: str
     next_step: str
+    title: str
+    reason: str
 
     def __str__(self) -> str:
         return f"{self.sentence} {self.next_step}".rstrip()
@@ -274,15 +299,16 @@ def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosi
     server: what the connection was for, as a noun
     The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
     """
-    sentence, usual_step = (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
-    next_step = _NEXT_STEPS.get(diagnosis, usual_step).format(server=server)
-    sentence = sentence.format(server=server)
-    sentence = sentence[:1].upper() + sentence[1:]
+    texts = (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
+    next_step = _NEXT_STEPS.get(diagnosis, texts.next_step).format(server=server)
+    title, reason = texts.title.format(server=server), texts.reason.format(server=server)
+    title = title[:1].upper() + title[1:]
+    phrase = f"{title}: {reason}" if reason else title
     if cause is Cause.TOO_MANY_LOGINS and detail:
-        return FailureMessage(sentence, f"Try again in {detail}.")
-    if detail and sentence and detail.lower() not in sentence.lower():
-        sentence = f"{sentence.removesuffix('.')} ({detail})."
-    return FailureMessage(sentence or detail, next_step)
+        next_step = f"Try again in {detail}."
+    elif detail.lower() not in f"{phrase}.".lower():
+        phrase, reason = f"{phrase} ({detail})", f"{reason} ({detail})" if reason else detail
+    return FailureMessage(f"{phrase}." if title else detail, next_step, title, reason)
 
 
 def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:
