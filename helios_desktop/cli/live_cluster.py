@@ -209,14 +209,16 @@ class Watch:
         """Report each rejection once, and stop if the user has declined the logins to all servers."""
         observers = self._monitor.state.observers.values()
         for observer in observers:
-            if observer.phase is Phase.REJECTED or observer.cause is Cause.BAD_CREDENTIALS:
-                if self._refusals.get(observer.name) is not observer.cause:
-                    self._refusals[observer.name] = observer.cause
+            if observer.connection.phase is Phase.REJECTED or observer.connection.cause is Cause.BAD_CREDENTIALS:
+                if self._refusals.get(observer.name) is not observer.connection.cause:
+                    self._refusals[observer.name] = observer.connection.cause
                     explanation = failure_message(observer)
                     self._report(f"{observer.name}: {explanation}")
-            elif observer.phase in RECEIVING:
+            elif observer.connection.phase in RECEIVING:
                 self._refusals.pop(observer.name, None)
-        if {observer.cause for observer in observers if observer.phase is not Phase.CLOSED} == {Cause.SSH_CANCELLED}:
+        if {observer.connection.cause for observer in observers if observer.connection.phase is not Phase.CLOSED} == {
+            Cause.SSH_CANCELLED
+        }:
             self.stop(CommandResult(StopReason.CREDENTIALS_REFUSED))
 
     def _on_monitor_done(self, running: asyncio.Task[None]) -> None:
@@ -259,7 +261,7 @@ class EventCounters:
             parts.append(f"{self._malformed} malformed")
         if self._lost_connections:
             parts.append(f"{plural(self._lost_connections, 'connection')} lost")
-        dropped = sum(observer.lost for observer in state.observers.values())
+        dropped = sum(observer.traffic.lost for observer in state.observers.values())
         if dropped:
             parts.append(f"{plural(dropped, 'gap')} in the messages")
         if state.health.leader is not None:

@@ -12,9 +12,10 @@ import msgspec
 import pytest
 
 from helios_desktop import api
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, MAX_STATE_BYTES, restore, store
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.model.compression import decompress
 from helios_desktop.core.recordings.opening import Opener
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
@@ -56,6 +57,32 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
     assert plain_facts(replay.history) == json.loads((release / "recordings.json").read_text("utf-8"))[name]
     assert api.read_recording(replay.history).incidents
     assert path.read_bytes() == before
+
+
+def leaves(value: object, *path: object) -> set[tuple[object, ...]]:
+    """Return each plain value in JSON, after its path."""
+    if not isinstance(value, dict | list):
+        return {(*path, value)}
+    items = value.items() if isinstance(value, dict) else enumerate(value)
+    return {leaf for key, item in items for leaf in leaves(item, *path, key)}
+
+
+def test_checkpoints_are_restored_in_full(release: Path) -> None:
+    checkpoints = []
+    for path in release.glob("*.helios"):
+        with closing(sqlite3.connect(path)) as connection:
+            checkpoints += [stored for (stored,) in connection.execute("SELECT state FROM checkpoint")]
+    assert any(restore(stored).observers for stored in checkpoints)
+    for stored in checkpoints:
+        old, new = (json.loads(decompress(packed, MAX_STATE_BYTES)) for packed in (stored, store(restore(stored))))
+        for observer in (*old["observers"].values(), *new["observers"].values()):
+            for part in ("connection", "traffic", "freshness"):
+                observer.update(observer.pop(part, {}))
+            for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored
+                observer["capabilities"].pop(removed, None)
+        assert leaves(old) <= leaves(new)
+        for observer in restore(stored).observers.values():
+            assert observer.capabilities.reports_candidates is (observer.source == "")
 
 
 def test_settings_are_read(release: Path) -> None:

@@ -181,7 +181,7 @@ class RealCluster:
 
     def _phase(self, node: str) -> Phase:
         observer = self.story.monitor.state.observers.get(GATEWAYS[node])
-        return Phase.IDLE if observer is None else observer.phase
+        return Phase.IDLE if observer is None else observer.connection.phase
 
     def _stamp(self) -> str:
         return moment(self.story.now_ns, TimeStyle.UTC).isoformat()

@@ -48,7 +48,7 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
 
     events: the events of the last tick, which contain the final causes of incidents
     """
-    expected = [observer for observer in state.observers.values() if observer.phase not in NOT_CONNECTED]
+    expected = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
     missing = [observer for observer in expected if _is_missing(observer)]
     are_all_lost = len(missing) == len(expected)
     unknown: set[AlertKind] = set()
@@ -127,21 +127,25 @@ def _ended_incidents(state: ClusterState, events: Iterable[Event]) -> Iterator[t
 
 def is_reporting(observer: ObserverState) -> bool:
     """Return whether the server reports on its node at present, even if only that the node is stopped."""
-    return observer.phase in RECEIVING and (not observer.is_stale or observer.report.stopped is not None)
+    return observer.connection.phase in RECEIVING and (
+        not observer.freshness.is_stale or observer.report.stopped is not None
+    )
 
 
 def _is_missing(observer: ObserverState) -> bool:
     """Return whether reports should arrive and do not. A server that never sent a status may have none to send."""
     if is_reporting(observer):
         return False
-    is_due = observer.topics[Topic.STATUS].requested and observer.last_status_ns is not None
-    return observer.phase not in RECEIVING or is_due
+    is_due = observer.traffic.topics[Topic.STATUS].requested and observer.freshness.last_status_ns is not None
+    return observer.connection.phase not in RECEIVING or is_due
 
 
 def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool) -> Iterator[Condition]:
     """Find the servers that are lost. `nodes` are those that have an incident."""
     if are_all_lost and missing:
-        last_ns = max((observer.last_ns for observer in missing if observer.last_ns is not None), default=None)
+        last_ns = max(
+            (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
+        )
         text = f"No data from any {missing[0].server}: the state of the cluster is unknown."
         yield Condition("observer_lost", "", text, Severity.WARNING, last_ns)
         return
@@ -150,7 +154,11 @@ def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_
             continue  # the incident explains it
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
         text = f"No status from {observer.server} {name}."
-        since_ns = observer.last_ns if observer.phase not in RECEIVING else observer.last_status_ns
+        since_ns = (
+            observer.traffic.last_ns
+            if observer.connection.phase not in RECEIVING
+            else observer.freshness.last_status_ns
+        )
         yield Condition("observer_lost", observer.name, text, Severity.WARNING, since_ns)
 
 

@@ -11,15 +11,23 @@ from typing import Any, Final
 
 import msgspec
 from msgspec import Struct
-from msgspec.structs import fields, replace
+from msgspec.structs import asdict, fields, replace
 
-from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
+from helios_desktop.core.cluster.state import (
+    ClusterState,
+    ConnectionState,
+    Freshness,
+    ObserverState,
+    PendingEvent,
+    PendingKey,
+    Traffic,
+)
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.sources.registry import SOURCES
 
-FOLD_VERSION: Final = 69
+FOLD_VERSION: Final = 70
 """Raise it whenever the same observations lead to another state, or the fields of the state change.
 
 Checkpoints of another version are created again from the observations, or else by `foreign_checkpoint.py`.
@@ -113,9 +121,11 @@ def store(state: ClusterState) -> bytes:
 
 
 def restore(stored: bytes) -> ClusterState:
-    """Return the stored state. Raises `CheckpointError`."""
+    """Return the state that this version or 0.2.0 has stored. Raises `CheckpointError`."""
     try:
-        read = _decoder.decode(decompress(stored, MAX_STATE_BYTES))
+        decoded = msgspec.json.decode(decompress(stored, MAX_STATE_BYTES))
+        _upgrade_from_0_2_0(decoded)
+        read = _decoder.decode(_encode(decoded))
         pending = {kept.key: _restore_pending(kept) for kept in read.pending_events}
         observers = {name: _restore_memory(observer) for name, observer in read.observers.items()}
     except (zlib.error, msgspec.MsgspecError, UnicodeDecodeError, RecursionError) as error:
@@ -125,6 +135,18 @@ def restore(stored: bytes) -> ClusterState:
     if _has_impossible_time(state):
         raise CheckpointError("the state has impossible times")
     return state
+
+
+def _upgrade_from_0_2_0(state: object) -> None:
+    """Change the decoded JSON of a state of 0.2.0 to the present layout, in place. Any other JSON stays as it is."""
+    observers = state.get("observers") if isinstance(state, dict) else None
+    for observer in observers.values() if isinstance(observers, dict) else ():
+        if isinstance(observer, dict) and "phase" in observer:
+            for key, part in (("connection", ConnectionState), ("traffic", Traffic), ("freshness", Freshness)):
+                observer[key] = {name: observer.pop(name) for name in part.__struct_fields__ if name in observer}
+            source, stored = SOURCES.get(str(observer.get("source"))), observer.get("capabilities")
+            if source is not None and isinstance(stored, dict):
+                observer["capabilities"] = asdict(source.reader.capabilities) | stored
 
 
 def _restore_memory(observer: ObserverState) -> ObserverState:

@@ -134,7 +134,7 @@ def _count(
         after = replace(after, other_cluster=other_cluster)
     after = sample_reported(before, after, observation.received_ns)
     if change is not None:
-        after = replace(_enter_phase(after, change, observation.received_ns), changed=observation)
+        after = _enter_phase(after, change, observation)
     return _Update(state, before, after, reading, change, observation)
 
 
@@ -181,10 +181,10 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
         state = after_peer_change(state, update.message.body, observation)
     is_due = (
         state.members is not old.members
-        or before.phase is not after.phase
-        or before.cause is not after.cause
-        or before.topics[Topic.STATUS].requested is not after.topics[Topic.STATUS].requested
-        or (before.is_catching_up and not after.is_catching_up)
+        or before.connection.phase is not after.connection.phase
+        or before.connection.cause is not after.connection.cause
+        or before.traffic.topics[Topic.STATUS].requested is not after.traffic.topics[Topic.STATUS].requested
+        or (before.connection.is_catching_up and not after.connection.is_catching_up)
     )
     if after.report is not before.report:
         state, events = view.after_report(state, before, after, observation)
@@ -208,8 +208,8 @@ def _with_room_for(state: ClusterState, observer: str) -> ClusterState:
     """Forget the observer that was closed first, if there are too many. Changing member lists add them without end."""
     if len(state.observers) < MAX_OBSERVERS or observer in state.observers:
         return state
-    closed = (observer for observer in state.observers.values() if observer.phase is Phase.CLOSED)
-    oldest = min(closed, key=lambda observer: (observer.since_ns or 0, observer.name), default=None)
+    closed = (observer for observer in state.observers.values() if observer.connection.phase is Phase.CLOSED)
+    oldest = min(closed, key=lambda observer: (observer.connection.since_ns or 0, observer.name), default=None)
     return replace(
         state, observers={name: observer for name, observer in state.observers.items() if observer is not oldest}
     )
@@ -241,7 +241,8 @@ def _check_cluster(
             observer.report.cluster_id
             for observer in state.observers.values()
             if observer.name != before.name and observer.report.cluster_id
-            if not observer.is_stale or (observer.report.status is None and observer.phase in CONNECTED)
+            if not observer.freshness.is_stale
+            or (observer.report.status is None and observer.connection.phase in CONNECTED)
         }
         known = None if not others or cluster_id in others else known or Sourced(cluster_id, observation)
     if known is None:
@@ -267,14 +268,16 @@ def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState
     return replace(state, observers={**state.observers, **found}) if found else state
 
 
-def _enter_phase(observer: ObserverState, change: ConnectionChange, now_ns: int) -> ObserverState:
-    is_new_phase = change.phase is not observer.phase
-    if observer.phase in CONNECTED and change.phase not in CONNECTED:
+def _enter_phase(observer: ObserverState, change: ConnectionChange, observation: Observation) -> ObserverState:
+    now_ns = observation.received_ns
+    is_new_phase = change.phase is not observer.connection.phase
+    if observer.connection.phase in CONNECTED and change.phase not in CONNECTED:
         observer = close_connection(observer)
     if change.node is not None and observer.node is None and change.phase is Phase.BACKOFF:
         observer = replace(observer, report=replace(observer.report, node=safe_name(change.node)))
-    return replace(
-        observer,
+    connection = replace(
+        observer.connection,
+        changed=observation,
         phase=change.phase,
         cause=change.cause,
         diagnosis=change.diagnosis,
@@ -282,22 +285,27 @@ def _enter_phase(observer: ObserverState, change: ConnectionChange, now_ns: int)
         attempt=change.attempt,
         retry_at_ns=change.retry_at_ns,
         token_expires_at_ns=change.token_expires_at_ns,
-        login_path=change.login_path or observer.login_path,
-        since_ns=now_ns if is_new_phase else observer.since_ns,
-        opened_ns=now_ns if is_new_phase and change.phase in RECEIVING else observer.opened_ns,
+        login_path=change.login_path or observer.connection.login_path,
+        since_ns=now_ns if is_new_phase else observer.connection.since_ns,
+        opened_ns=now_ns if is_new_phase and change.phase in RECEIVING else observer.connection.opened_ns,
     )
+    return replace(observer, connection=connection)
 
 
 def _connection_events(
     state: ClusterState, before: ObserverState, change: ConnectionChange, observation: Observation
 ) -> list[Event]:
-    is_same = (change.phase, change.cause, change.attempt) == (before.phase, before.cause, before.attempt)
+    is_same = (change.phase, change.cause, change.attempt) == (
+        before.connection.phase,
+        before.connection.cause,
+        before.connection.attempt,
+    )
     if is_same or before.capabilities.has_hindsight:
         return []
     event_type = "connection"
     if change.phase is Phase.REJECTED or (change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE):
         event_type = "connection_rejected"
-    elif change.phase is Phase.BACKOFF and before.phase in CONNECTED:
+    elif change.phase is Phase.BACKOFF and before.connection.phase in CONNECTED:
         event_type = "connection_lost"
     body = ConnectionEvent(change.phase, change.cause, change.detail, change.attempt, change.retry_at_ns)
     return [Event(event_type, observation.received_ns, "", before.name, _node_of(state, before), body, observation)]
@@ -320,12 +328,10 @@ def _remember(state: ClusterState, events: list[Event], observer: str, missing: 
             inferred += event.body.__class__ in PUSHED
     if inferred or confirmed:
         known = state.observers[observer]
-        counters = replace(
-            known.counters,
-            inferred=known.counters.inferred + inferred,
-            confirmed=known.counters.confirmed + confirmed,
-        )
-        state = replace(state, observers={**state.observers, observer: replace(known, counters=counters)})
+        counters = known.traffic.counters
+        counters = replace(counters, inferred=counters.inferred + inferred, confirmed=counters.confirmed + confirmed)
+        known = replace(known, traffic=replace(known.traffic, counters=counters))
+        state = replace(state, observers={**state.observers, observer: known})
     return state, tuple(events)
 
 
@@ -340,18 +346,18 @@ def _fold_tick(state: ClusterState, observation: Observation) -> Step:
         if after is before:
             continue
         changed[name] = after
-        if after.is_stale is before.is_stale:
+        if after.freshness.is_stale is before.freshness.is_stale:
             continue
         # While this machine was suspended, no status could arrive. Another server may still report the same node.
         event = None if suspended is not None else inferred_events.status_timeout(after, observation)
         has_other_source = any(
-            other.node == after.node and not changed.get(other_name, other).is_stale
+            other.node == after.node and not changed.get(other_name, other).freshness.is_stale
             for other_name, other in state.observers.items()
             if other_name != name
         )
         if event is not None and after.node in state.members and not has_other_source:
             events.append(event)
-            changed[name] = replace(after, is_silent=True)
+            changed[name] = replace(after, freshness=replace(after.freshness, is_silent=True))
     stepped = replace(state, last_tick=observation)
     if changed:
         stepped = replace(stepped, observers={**state.observers, **changed})
@@ -369,7 +375,7 @@ def _reset_simulation(state: ClusterState) -> ClusterState:
 
 
 def _without_report(observer: ObserverState) -> ObserverState:
-    return replace(observer, report=MemberReport(observer.node), is_silent=False)
+    return replace(observer, report=MemberReport(observer.node), freshness=replace(observer.freshness, is_silent=False))
 
 
 def _node_of(state: ClusterState, observer: ObserverState) -> str:

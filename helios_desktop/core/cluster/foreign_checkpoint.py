@@ -56,7 +56,9 @@ def restore_foreign(stored: bytes) -> ClusterState:
         state, _events = fold(state, observation)
     # Most observations between these are missing: nothing was seen steadily, and no outage or incident is proved.
     observers = {
-        name: observer if observer.steady_ns is None else replace(observer, steady_ns=observer.last_status_ns)
+        name: observer
+        if observer.freshness.steady_ns is None
+        else replace(observer, freshness=replace(observer.freshness, steady_ns=observer.freshness.last_status_ns))
         for name, observer in state.observers.items()
     }
     return ClusterState(now_ns=read.now_ns, observers=observers, members=state.members, nodes=state.nodes)

@@ -64,16 +64,21 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
     """Return the view before any member is known: what each address does, and what helps."""
     names: dict[str, list[str]] = {}
     # A member that runs says most about the cluster.
-    for observer in sorted(state.observers.values(), key=lambda observer: observer.phase is not Phase.LIVE):
-        if observer.is_down or observer.phase is Phase.REJECTED:
-            cause = Cause.STATUS_TIMED_OUT if observer.phase is Phase.LIVE else observer.cause
+    for observer in sorted(state.observers.values(), key=lambda observer: observer.connection.phase is not Phase.LIVE):
+        if observer.is_down or observer.connection.phase is Phase.REJECTED:
+            cause = Cause.STATUS_TIMED_OUT if observer.connection.phase is Phase.LIVE else observer.connection.cause
             text = str(
-                explain(cause, observer.detail.removeprefix(f"{observer.name}: "), observer.server, observer.diagnosis)
+                explain(
+                    cause,
+                    observer.connection.detail.removeprefix(f"{observer.name}: "),
+                    observer.server,
+                    observer.connection.diagnosis,
+                )
             )
             # A member that accepts no client can still serve its metrics on another port.
             latest = (
                 observer.report.measurements[-1]
-                if observer.phase is Phase.LIVE and observer.report.measurements
+                if observer.connection.phase is Phase.LIVE and observer.report.measurements
                 else None
             )
             if latest is not None and (limit := limit_text("It", latest)):
@@ -115,7 +120,7 @@ def find_blind_spot(evidence: Evidence) -> str:
     settled = {
         node: observer.report.measured
         for node, observer in evidence.valid.items()
-        if now_ns - max(observer.steady_ns or 0, observer.opened_ns or 0) >= due_ns
+        if now_ns - max(observer.freshness.steady_ns or 0, observer.connection.opened_ns or 0) >= due_ns
     }
     if not (text and settled):
         return ""
@@ -184,12 +189,16 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     observer = evidence.observers.get(node)
     if observer is None or not observer.capabilities.is_own_process:
         return ""
-    if observer.cause is Cause.NO_RESPONSE:
+    if observer.connection.cause is Cause.NO_RESPONSE:
         return f"{node} does not respond to Helios Desktop. It may be starting, or at its limit of open files."
-    if observer.phase is Phase.LIVE and observer.last_status_ns is not None and node not in evidence.valid:
-        return f"{node} has not responded for {age_text(evidence.now_ns - observer.last_status_ns)}."
-    is_first = observer.phase is Phase.CONNECTING and not observer.epoch
-    is_due = is_first and evidence.now_ns - (observer.since_ns or 0) < _FIRST_STATUS_NS
+    if (
+        observer.connection.phase is Phase.LIVE
+        and observer.freshness.last_status_ns is not None
+        and node not in evidence.valid
+    ):
+        return f"{node} has not responded for {age_text(evidence.now_ns - observer.freshness.last_status_ns)}."
+    is_first = observer.connection.phase is Phase.CONNECTING and not observer.connection.epoch
+    is_due = is_first and evidence.now_ns - (observer.connection.since_ns or 0) < _FIRST_STATUS_NS
     return f"Waiting for the first status of {node}." if is_due else ""
 
 

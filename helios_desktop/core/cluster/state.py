@@ -91,68 +91,95 @@ class MessageCounters(Struct, frozen=True, gc=False):
     confirmed: int = 0
 
 
-class ObserverState(Struct, frozen=True, gc=False):
-    """One observer: the connection to a gateway or an etcd member, and what that server has reported.
+class ConnectionState(Struct, frozen=True, gc=False):
+    """The monitor's connection to one server.
 
-    source:          the name of its source in the registry
-    memory:          the private state of that source; only its reader knows the type
-    since_ns:        when the phase began; changed: the last observation about the connection
-    opened_ns:       when the connection became live; None without one
-    last_ns:         when the last message of any type arrived; last_status_ns: the last status
-    steady_ns:       since when no status has been late; None before the first
-    rtt_ns:          round trip time of the last ping
-    clock_offset_ns: how far the server's clock is at least ahead of ours, or behind it if negative; 0 if the round
-                     trip explains the difference
-    is_stale:        not connected, or no status for `stale_after_ns`
-    is_silent:       there was a `status_timeout` event, and no `status_resumed` since
-    messages, malformed, lost: counts since the session began; `lost` counts the gaps, each at least one message
-    is_catching_up:  the server is sending what happened while there was no connection
-    rate_samples:    the message counts at the last ticks, oldest first
-    commit_sample:   the commit index from which the next rate of commits is computed
-    counter_samples: the last sample of each counter among its custom metrics, by name
-    login_path:      where the last login worked, "" before the first
-    is_simulated:    the server reports that its cluster is simulated
-    raft_disabled:   the REST response that reported that Raft is not enabled
-    other_cluster:   the id of its cluster, if that is not the one of the other servers. Its reports are then ignored
+    The fields from `phase` to `token_expires_at_ns` are those of the `ConnectionChange` in `changed`.
     """
 
-    name: str
-    source: str = ""
-    capabilities: Capabilities = Capabilities()
-    memory: object = None
     phase: Phase = Phase.IDLE
     cause: Cause = Cause.NONE
     diagnosis: Diagnosis = Diagnosis.NONE
     detail: str = ""
     attempt: int = 0
-    since_ns: int | None = None
     retry_at_ns: int | None = None
     token_expires_at_ns: int | None = None
-    epoch: int = 0
-    opened_ns: int | None = None
-    last_ns: int | None = None
-    last_status_ns: int | None = None
-    steady_ns: int | None = None
-    rtt_ns: int | None = None
-    clock_offset_ns: int | None = None
-    is_stale: bool = True
-    is_silent: bool = False
-    messages: int = 0
-    rate_hz: float = 0.0
-    malformed: int = 0
-    lost: int = 0
-    is_catching_up: bool = False
-    topics: Mapping[Topic, TopicState] = MappingProxyType({topic: TopicState() for topic in Topic})
-    rate_samples: tuple[RateSample, ...] = ()
-    commit_sample: CounterSample | None = None
-    counter_samples: Mapping[str, CounterSample] = MappingProxyType({})
-    report: MemberReport = MemberReport()
-    counters: MessageCounters = MessageCounters()
-    login_path: str = ""
-    is_simulated: bool = False
-    raft_disabled: Sourced[str] | None = None
-    other_cluster: Sourced[str] | None = None
     changed: Observation | None = None
+    """The last observation about the connection; None before the first."""
+    since_ns: int | None = None
+    """When the phase began. Another cause or attempt in the same phase does not change this time."""
+    opened_ns: int | None = None
+    """When the connection became live; None unless the phase is in `CONNECTED`."""
+    epoch: int = 0
+    """The `Observation.epoch` of the last observation."""
+    login_path: str = ""
+    """Where the last login worked; "" before the first. The path outlasts the connection."""
+    is_catching_up: bool = False
+    """The server is sending what the monitor missed. This ends with the next pong, or with the connection."""
+
+
+class Traffic(Struct, frozen=True, gc=False):
+    """Statistics of the messages from one server. The counts only rise, also across reconnects."""
+
+    last_ns: int | None = None
+    """When the last message of any type arrived; None while `messages` is 0."""
+    messages: int = 0
+    malformed: int = 0
+    """At most `messages`."""
+    lost: int = 0
+    """The number of gaps, each of at least one message."""
+    counters: MessageCounters = MessageCounters()
+    topics: Mapping[Topic, TopicState] = MappingProxyType({topic: TopicState() for topic in Topic})
+    """Always has every topic, in the order of `Topic`."""
+    rate_hz: float = 0.0
+    """Messages per second, computed from `rate_samples` at a tick."""
+    rate_samples: tuple[RateSample, ...] = ()
+    """The message counts at the last ticks, oldest first."""
+    rtt_ns: int | None = None
+    """The round trip time of the last ping."""
+    clock_offset_ns: int | None = None
+    """How far the server's clock was at least ahead at that ping; negative if behind, 0 if within the round trip."""
+
+
+class Freshness(Struct, frozen=True, gc=False):
+    """Whether the statuses of one server arrive on time. Each status clears both flags."""
+
+    last_status_ns: int | None = None
+    """When the last status arrived; None before the first."""
+    steady_ns: int | None = None
+    """Since when no status has been late; None before the first."""
+    is_stale: bool = True
+    """There was no status on this connection, or none for `ObserverState.stale_after_ns`."""
+    is_silent: bool = False
+    """There was a `status_timeout` event, and no `status_resumed` since."""
+
+
+class ObserverState(Struct, frozen=True, gc=False):
+    """What a gateway or an etcd member has reported, and how its reports reach the monitor."""
+
+    name: str
+    source: str = ""
+    """A key of `SOURCES`."""
+    capabilities: Capabilities = Capabilities()
+    memory: object = None
+    """The private state of the source; only its reader knows the type."""
+
+    report: MemberReport = MemberReport()
+    """Outlasts the connection: `freshness` says whether the report is current."""
+    is_simulated: bool = False
+    """The last message said that the cluster is simulated."""
+    raft_disabled: Sourced[str] | None = None
+    """The REST response that said that Raft is not enabled. A status or the end of the connection clears it."""
+    other_cluster: Sourced[str] | None = None
+    """The id of the server's cluster, if the other servers have another id. `report` then has no status."""
+    commit_sample: CounterSample | None = None
+    """The commit index from which the next rate of commits is computed."""
+    counter_samples: Mapping[str, CounterSample] = MappingProxyType({})
+    """The last sample of each counter among the custom metrics, by name."""
+
+    connection: ConnectionState = ConnectionState()
+    traffic: Traffic = Traffic()
+    freshness: Freshness = Freshness()
 
     @property
     def node(self) -> str | None:
@@ -180,12 +207,12 @@ class ObserverState(Struct, frozen=True, gc=False):
         # A connection with `?node=` has the node's name. If that is refused, it is the gateway of all nodes.
         # A host that is reached with SSH often has the name of its member, too.
         is_own_server = self.capabilities.is_own_process or self.name != self.node
-        return is_own_server and self.phase is Phase.BACKOFF and self.cause is Cause.REFUSED
+        return is_own_server and self.connection.phase is Phase.BACKOFF and self.connection.cause is Cause.REFUSED
 
     @property
     def is_down(self) -> bool:
         """Whether its last attempt to get a status has failed, and it will try again."""
-        return self.phase is Phase.BACKOFF or (self.is_stale and self.report.timed_out is not None)
+        return self.connection.phase is Phase.BACKOFF or (self.freshness.is_stale and self.report.timed_out is not None)
 
 
 class NodeState(Struct, frozen=True, gc=False):
@@ -397,7 +424,7 @@ def observers_by_node(observers: Iterable[ObserverState], *, connected_only: boo
     """
     found: dict[str, ObserverState] = {}
     for observer in observers:
-        if connected_only and observer.phase in NOT_CONNECTED:
+        if connected_only and observer.connection.phase in NOT_CONNECTED:
             continue
         if observer.node is None and observer.report.last_report is None:
             continue
@@ -409,8 +436,8 @@ def observers_by_node(observers: Iterable[ObserverState], *, connected_only: boo
 
 
 def _is_more_current(observer: ObserverState, other: ObserverState) -> bool:
-    if observer.is_stale != other.is_stale:
-        return other.is_stale
+    if observer.freshness.is_stale != other.freshness.is_stale:
+        return other.freshness.is_stale
     role, other_role = observer.report.role, other.report.role
     if role is not None and other_role is not None and role.value is not other_role.value:
         # Two nodes with one id report in turns. The latest report would make that a change of the role each time.

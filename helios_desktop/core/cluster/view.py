@@ -90,7 +90,9 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
         state = replace(state, term=term)
     is_due = has_status and not after.capabilities.is_own_process and state.now_ns - _updated_ns(state) > _REFRESH_NS
     is_due = is_due or new.conditions is not old.conditions
-    if after.is_catching_up or not (is_due or state.members is not members or _shape(before) != _shape(after)):
+    if after.connection.is_catching_up or not (
+        is_due or state.members is not members or _shape(before) != _shape(after)
+    ):
         return state, events
     state, found = update_view(state, observation)
     return state, events + found
@@ -105,7 +107,15 @@ def _shape(observer: ObserverState) -> tuple[object, ...]:
     report = observer.report
     leader = None if report.status is None else report.status.value.leader
     role = None if report.role is None else report.role.value
-    return report.node, role, report.present_term, leader, report.stopped is None, observer.steady_ns, observer.is_stale
+    return (
+        report.node,
+        role,
+        report.present_term,
+        leader,
+        report.stopped is None,
+        observer.freshness.steady_ns,
+        observer.freshness.is_stale,
+    )
 
 
 def _after(event: Event, observer: ObserverState | None) -> Event:
@@ -212,11 +222,11 @@ def _with_blind_spans(state: ClusterState) -> ClusterState:
     """Begin a blind span when no server sends a status any more, and end it with the next one."""
     spans = state.blind_spans
     is_open = bool(spans) and spans[-1].until_ns is None
-    if any(not observer.is_stale for observer in state.observers.values()):
+    if any(not observer.freshness.is_stale for observer in state.observers.values()):
         return (
             replace(state, blind_spans=(*spans[:-1], BlindSpan(spans[-1].since_ns, state.now_ns))) if is_open else state
         )
-    last_ns = max((observer.last_status_ns or 0 for observer in state.observers.values()), default=0)
+    last_ns = max((observer.freshness.last_status_ns or 0 for observer in state.observers.values()), default=0)
     if is_open or not last_ns:
         return state
     return replace(state, blind_spans=(*spans, BlindSpan(max(last_ns, status_resumed_ns(state))))[-MAX_SPANS:])

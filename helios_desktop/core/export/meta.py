@@ -216,24 +216,24 @@ def _quality_record(state: ClusterState) -> dict[str, object]:
     """Return message counts per gateway, and the total of lost and malformed messages. Null means unknown."""
     observers = state.observers.values()
     return {
-        "malformed": sum(observer.malformed for observer in observers),
-        "lost": sum(observer.lost for observer in observers),
-        "lost_estimated": sum(observer.counters.missed_statuses for observer in observers),
+        "malformed": sum(observer.traffic.malformed for observer in observers),
+        "lost": sum(observer.traffic.lost for observer in observers),
+        "lost_estimated": sum(observer.traffic.counters.missed_statuses for observer in observers),
         "gateways": {observer.name: _gateway_record(observer, state) for observer in observers},
     }
 
 
 def _gateway_record(observer: ObserverState, state: ClusterState) -> dict[str, object]:
-    counters = observer.counters
-    offset_ns = observer.clock_offset_ns
+    counters = observer.traffic.counters
+    offset_ns = observer.traffic.clock_offset_ns
     return {
         "node_id": observer.node,
         "protocol": observer.capabilities.dialect or None,
-        "messages": observer.messages,
+        "messages": observer.traffic.messages,
         "by_type": dict(sorted(counters.by_type.items())),
-        "lost": observer.lost if observer.capabilities.numbers_messages else None,
+        "lost": observer.traffic.lost if observer.capabilities.numbers_messages else None,
         "lost_estimated": counters.missed_statuses if _estimates_losses(observer) else None,
-        "malformed": observer.malformed,
+        "malformed": observer.traffic.malformed,
         "unknown": counters.unknown,
         "partially_parsed": counters.partly_parsed,
         "out_of_order": counters.out_of_order,
@@ -288,20 +288,20 @@ def quality_lines(state: ClusterState) -> list[str]:
     return [
         _quality_line(observer, state)
         for observer in state.observers.values()
-        if observer.messages or observer.counters.rest_responses
+        if observer.traffic.messages or observer.traffic.counters.rest_responses
     ]
 
 
 def _quality_line(observer: ObserverState, state: ClusterState) -> str:
-    counters = observer.counters
+    counters = observer.traffic.counters
     name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-    parts = [plural(observer.messages, "message")]
+    parts = [plural(observer.traffic.messages, "message")]
     if observer.capabilities.numbers_messages:
-        parts.append(f"{observer.lost} dropped")
+        parts.append(f"{observer.traffic.lost} dropped")
     elif _estimates_losses(observer):
         parts.append(f"about {counters.missed_statuses} dropped")
     for count, words in (
-        (observer.malformed, "malformed"),
+        (observer.traffic.malformed, "malformed"),
         (counters.unknown, "of unknown type"),
         (counters.partly_parsed, "partially parsed"),
         (counters.out_of_order, "out of order"),
@@ -318,6 +318,6 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
         parts.append(f"{plural(counters.inferred, 'change')} inferred")
     if counters.rest_responses and not is_polled:
         parts.append(plural(counters.rest_responses, "REST response"))
-    if observer.clock_offset_ns is not None:
-        parts.append(f"clock skew {signed_text(latency_text, round(observer.clock_offset_ns / _NS_PER_MS))}")
+    if observer.traffic.clock_offset_ns is not None:
+        parts.append(f"clock skew {signed_text(latency_text, round(observer.traffic.clock_offset_ns / _NS_PER_MS))}")
     return f"{name}: " + ", ".join(parts)

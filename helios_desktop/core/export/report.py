@@ -285,10 +285,12 @@ def _quality_table(sessions: Sequence[RecordedPart], server: str) -> Table:
 
 
 def _source_text(sessions: Sequence[RecordedPart], missing: Sequence[object], server: str) -> str:
-    servers = {name for session in sessions for name, observer in session.end.observers.items() if observer.messages}
+    servers = {
+        name for session in sessions for name, observer in session.end.observers.items() if observer.traffic.messages
+    }
     messages = sum(
-        sum(observer.messages for observer in session.end.observers.values())
-        - sum(observer.messages for observer in session.begin.observers.values())
+        sum(observer.traffic.messages for observer in session.end.observers.values())
+        - sum(observer.traffic.messages for observer in session.begin.observers.values())
         for session in sessions
     )
     gaps = len(missing) + sum(

@@ -191,10 +191,12 @@ class WatchedSession:
     def _on_observation(self, observation: Observation) -> None:
         self.state, events = fold(self.state, observation)
         observer = self.observer
-        self.reached.add(observer.phase)
+        self.reached.add(observer.connection.phase)
         # A session polls only if its WebSocket is blocked.
-        if self.failure is None and observer.phase in {Phase.BACKOFF, Phase.REJECTED, Phase.POLLING}:
-            self.failure = Failure(observer.cause, observer.detail, diagnosis=observer.diagnosis)
+        if self.failure is None and observer.connection.phase in {Phase.BACKOFF, Phase.REJECTED, Phase.POLLING}:
+            self.failure = Failure(
+                observer.connection.cause, observer.connection.detail, diagnosis=observer.connection.diagnosis
+            )
         for event in events if observation.kind is Kind.FRAME else ():
             match event.body:
                 case Status():
@@ -224,8 +226,8 @@ class GatewayChecks:
         if not await self._wait_for(lambda: Phase.CONNECTING in session.reached, CONNECTED_WITHIN_S):
             return failed(session.failure or Failure(Cause.TIMEOUT))
         if credentials.has_login:
-            return ok(f"Signed in at {session.observer.login_path}.")
-        expires_ns, now_ns = session.observer.token_expires_at_ns, session.now_ns()
+            return ok(f"Signed in at {session.observer.connection.login_path}.")
+        expires_ns, now_ns = session.observer.connection.token_expires_at_ns, session.now_ns()
         if expires_ns is None:
             return ok("Using the given token; when it expires is unknown.")
         if expires_ns <= now_ns:
@@ -266,14 +268,14 @@ class GatewayChecks:
 
     async def try_clock(self) -> Verdict:
         """Compare the clocks by the first pong."""
-        await self._wait_for(lambda: self._session.observer.rtt_ns is not None, PONG_WITHIN_S)
+        await self._wait_for(lambda: self._session.observer.traffic.rtt_ns is not None, PONG_WITHIN_S)
         observer = self._session.observer
-        if observer.rtt_ns is None:
+        if observer.traffic.rtt_ns is None:
             return note("Clock skew unknown: no reply to pings.")
-        round_trip = latency_text(observer.rtt_ns / 1e6)
-        if observer.clock_offset_ns is None:
+        round_trip = latency_text(observer.traffic.rtt_ns / 1e6)
+        if observer.traffic.clock_offset_ns is None:
             return note(f"Clock skew unknown, round trip {round_trip}.")
-        offset_ms = round(observer.clock_offset_ns / 1e6, 1)
+        offset_ms = round(observer.traffic.clock_offset_ns / 1e6, 1)
         text = f"Clock skew {signed_text(latency_text, offset_ms)}, round trip {round_trip}."
         if abs(offset_ms) <= MAX_CLOCK_SKEW_MS:
             return ok(text)
@@ -285,7 +287,7 @@ class GatewayChecks:
         if self._watch_s <= 0:
             return skipped("Skipped: messages are not counted.")
         await session.wait_for(lambda: session.failure, self._watch_s)
-        counts = sorted(session.observer.counters.by_type.items())
+        counts = sorted(session.observer.traffic.counters.by_type.items())
         text = f"Received: {', '.join(f'{detail_of(name)} {count}' for name, count in counts)}."
         if session.failure is None:
             return ok(text)
@@ -317,7 +319,7 @@ class MemberChecks:
         observer = session.observer
         report = observer.report
         # A member that cannot join its cluster listens, but sends no status. Over SSH, its log says why.
-        may_have_reason = report.status is None and address.is_ssh and observer.phase is not Phase.REJECTED
+        may_have_reason = report.status is None and address.is_ssh and observer.connection.phase is not Phase.REJECTED
         within_s = min(REASON_WITHIN_S, self._status_s)
         if may_have_reason and await session.wait_for(lambda: session.observer.report.conditions, within_s):
             text = " ".join(condition.text for condition in session.observer.report.conditions)

@@ -117,7 +117,7 @@ class FirstConnection:
             if observer.name not in self._failures or self._failures[observer.name].is_outage:
                 self._check_gateway(observer)
         self.is_established = any(
-            observer.report.status is not None or (not self._needs_status and observer.phase in RECEIVING)
+            observer.report.status is not None or (not self._needs_status and observer.connection.phase in RECEIVING)
             for observer in state.observers.values()
         )
         if not self.is_established and len(self._failures) >= self._gateways:
@@ -143,26 +143,31 @@ class FirstConnection:
 
     def _check_gateway(self, observer: ObserverState) -> None:
         name, proved = observer.name, " ".join(condition.text for condition in observer.report.conditions)
-        if observer.phase in _FAILED_PHASES:
+        if observer.connection.phase in _FAILED_PHASES:
             explanation = failure_message(observer)
-            kind, sentence = failure_kind(observer.cause), str(explanation)
+            kind, sentence = failure_kind(observer.connection.cause), str(explanation)
             if name in self._connected_ns and kind is FailureKind.CANNOT_CONNECT:
                 kind, sentence = FailureKind.NO_STATUS, f"Connected, but no valid status received. {explanation}"
             self._failures[name] = ConnectionFailure(kind, proved or sentence, self._is_outage(observer))
         elif observer.is_down:
             sentence = str(explain(Cause.STATUS_TIMED_OUT, "", observer.server))
             self._failures[name] = ConnectionFailure(FailureKind.NO_STATUS, proved or sentence, is_outage=True)
-        elif observer.phase in CONNECTED:
+        elif observer.connection.phase in CONNECTED:
             connected_ns = self._connected_ns.setdefault(name, self._state.now_ns)
             if self._state.now_ns - connected_ns >= FIRST_STATUS_TIMEOUT_S * NS:
                 self._failures[name] = self._missing_status(name)
 
     def _is_outage(self, observer: ObserverState) -> bool:
-        if observer.phase is not Phase.BACKOFF or not (self._is_known or observer.capabilities.is_own_process):
+        if observer.connection.phase is not Phase.BACKOFF or not (
+            self._is_known or observer.capabilities.is_own_process
+        ):
             return False
-        if observer.cause in {Cause.UNKNOWN_HOST, Cause.NO_ETCD} or observer.diagnosis is Diagnosis.SSH_UNKNOWN_HOST:
+        if (
+            observer.connection.cause in {Cause.UNKNOWN_HOST, Cause.NO_ETCD}
+            or observer.connection.diagnosis is Diagnosis.SSH_UNKNOWN_HOST
+        ):
             return self._is_known  # then it is no typo: the name of a pod, for example, disappears with it
-        return observer.cause in OUTAGE_CAUSES or observer.diagnosis in EXPIRED_IN_CLUSTER
+        return observer.connection.cause in OUTAGE_CAUSES or observer.connection.diagnosis in EXPIRED_IN_CLUSTER
 
     def _missing_status(self, name: str) -> ConnectionFailure:
         if name not in self._connected_ns:
@@ -181,8 +186,8 @@ class FirstConnection:
 
 def failure_message(observer: ObserverState) -> FailureMessage:
     """Return why a connection has failed, without the address, with which each line begins anyway."""
-    detail = printable(observer.detail).removeprefix(f"{observer.name}: ")
-    return explain(observer.cause, detail, observer.server, observer.diagnosis)
+    detail = printable(observer.connection.detail).removeprefix(f"{observer.name}: ")
+    return explain(observer.connection.cause, detail, observer.server, observer.connection.diagnosis)
 
 
 def _no_connection() -> ConnectionFailure:

@@ -74,7 +74,7 @@ class KnownMembers:
         present = {
             observer.name: Identity(observer.report.cluster_id, state.members[observer.node].member_id)
             for observer in state.observers.values()
-            if observer.node is not None and observer.node in state.members and not observer.is_stale
+            if observer.node is not None and observer.node in state.members and not observer.freshness.is_stale
             if observer.report.cluster_id
         }
         if not present:

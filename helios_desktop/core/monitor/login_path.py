@@ -22,7 +22,7 @@ def remember_login_path(monitor: Monitor, saved_clusters: SavedClusters) -> None
         nonlocal known
         if observation.kind is not Kind.CONNECTION:
             return
-        paths = {observer.login_path for observer in monitor.state.observers.values()} - {""}
+        paths = {observer.connection.login_path for observer in monitor.state.observers.values()} - {""}
         if len(paths) == 1 and known not in paths:
             (known,) = paths
             with contextlib.suppress(SavedClusterError):

@@ -131,7 +131,7 @@ class MemberSessions:
         """Connect to the gateways of a node now, because another node reports that it is back."""
         for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
-            if observer is not None and observer.node == node and observer.phase is Phase.BACKOFF:
+            if observer is not None and observer.node == node and observer.connection.phase is Phase.BACKOFF:
                 session.skip_backoff()
 
     def on_connection(self, observation: Observation) -> None:
@@ -211,7 +211,7 @@ class MemberSessions:
             session = self.by_name[name] = self._open_session(name, address, node)
             before, now_ns = self._owner.state.observers.get(name) or ObserverState(name), self._steady_ns()
             change = replace(change, source=address.source)
-            self._on_observation(connection_observation(name, before.epoch, now_ns, change))
+            self._on_observation(connection_observation(name, before.connection.epoch, now_ns, change))
 
         group.create_task(keep_running(run, f"the session with {name}", on_failure), name=f"session {name}")
 
@@ -229,7 +229,7 @@ class MemberSessions:
             slowdown=self._owner.config.slowdown,
             node=node,
             topics=self._owner.topics,
-            epoch=0 if before is None else before.epoch,
+            epoch=0 if before is None else before.connection.epoch,
             refused=self._refused,
             on_members=self._watch_members,
             earlier=self._recalled.get(name),
@@ -336,8 +336,8 @@ class MemberSessions:
         self._may_recall = False
         for name in tuple(self._recalled):
             observer = self._owner.state.observers.get(name)
-            has_failed = observer is not None and observer.phase in {Phase.BACKOFF, Phase.REJECTED}
-            if has_failed or (observer is not None and not observer.is_stale):
+            has_failed = observer is not None and observer.connection.phase in {Phase.BACKOFF, Phase.REJECTED}
+            if has_failed or (observer is not None and not observer.freshness.is_stale):
                 del self._recalled[name]
             if has_failed and name in self.by_name:
                 self.stop(name)

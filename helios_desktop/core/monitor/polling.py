@@ -37,7 +37,7 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) 
 
     The Go gateway pushes only two kinds of changes (wire.md §3). Its statuses show which gateway it is.
     """
-    if observer.phase not in RECEIVING or observer.opened_ns is None:
+    if observer.connection.phase not in RECEIVING or observer.connection.opened_ns is None:
         return frozenset()
     if is_reported_down(observer):
         return frozenset()  # the gateway also reports when the node runs again
@@ -56,15 +56,17 @@ def _lost_ns(state: ClusterState) -> int:
     if span is None:
         return 0
     lost = [
-        observer.since_ns or 0
+        observer.connection.since_ns or 0
         for observer in state.observers.values()
-        if observer.node == span.leader and observer.phase is Phase.BACKOFF and observer.attempt <= 1
+        if observer.node == span.leader
+        and observer.connection.phase is Phase.BACKOFF
+        and observer.connection.attempt <= 1
     ]
     return max([span.since_ns if span.until_ns is None else span.until_ns, *lost])
 
 
 def _must_poll(observer: ObserverState, topic: Topic, message: type[Body], now_ns: int) -> bool:
-    stats = observer.topics[topic]
+    stats = observer.traffic.topics[topic]
     # The guide has no REST, and names no period for these topics: no message means no change.
     if observer.capabilities.pushes_changes or not stats.requested or observer.report.status is None:
         return False

@@ -22,7 +22,7 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
     is_error:         a response with an error status
     is_partly_parsed: parts of it had a wrong type or were too large, and are left out
     is_out_of_order:  it is older than what is known, or arrived before, and was ignored
-    rtt_ns, clock_offset_ns: see `ObserverState`; both are only used if `rtt_ns` is not None
+    rtt_ns, clock_offset_ns: see `Traffic`; both are only used if `rtt_ns` is not None
 
     Only for sources that push messages:
 

@@ -323,15 +323,15 @@ class NodeDetails(DetailsPage):
 def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
     """Yield what is known of round trip, clock skew and dropped messages."""
     # The round trip of a connection that is gone would look like a sign of life.
-    if gateway.rtt_ns is not None and gateway.phase in {Phase.LIVE, Phase.POLLING}:
-        yield DetailLine("Round trip", latency_text(gateway.rtt_ns / 1e6))
-    if gateway.clock_offset_ns is not None:
-        yield DetailLine("Clock skew", signed_text(latency_text, gateway.clock_offset_ns / 1e6))
+    if gateway.traffic.rtt_ns is not None and gateway.connection.phase in {Phase.LIVE, Phase.POLLING}:
+        yield DetailLine("Round trip", latency_text(gateway.traffic.rtt_ns / 1e6))
+    if gateway.traffic.clock_offset_ns is not None:
+        yield DetailLine("Clock skew", signed_text(latency_text, gateway.traffic.clock_offset_ns / 1e6))
     if gateway.capabilities.numbers_messages:
-        yield DetailLine("Dropped", plural(gateway.lost, "message"))
+        yield DetailLine("Dropped", plural(gateway.traffic.lost, "message"))
     elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:
         # It does not number its messages, so only missing statuses are noticed.
-        missed = gateway.counters.missed_statuses
+        missed = gateway.traffic.counters.missed_statuses
         yield DetailLine("Dropped", f"About {plural(missed, 'status message')}" if missed else "None detected")
 
 

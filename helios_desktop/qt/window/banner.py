@@ -175,11 +175,11 @@ class Banner(QFrame):
         if (
             can_act
             and not needs_login
-            and observer.phase is not Phase.LIVE
-            and observer.cause is not Cause.TOO_MANY_LOGINS
+            and observer.connection.phase is not Phase.LIVE
+            and observer.connection.cause is not Cause.TOO_MANY_LOGINS
         ):
             offered.append(self.reconnect)
-        if can_act and (needs_login or observer.phase is Phase.REJECTED):
+        if can_act and (needs_login or observer.connection.phase is Phase.REJECTED):
             offered.append(self.sign_in)
         self._show(problem.level, problem.sentence, problem.next_step, *offered)
         self._details = _details(problem, self._view.now_ns)
@@ -267,10 +267,12 @@ def _details(problem: ConnectionProblem, now_ns: int) -> str:
     """Return the text that *Copy details* puts on the clipboard."""
     observer = problem.observer
     since = (
-        "" if observer.since_ns is None else date_time_text(observer.since_ns, TimeStyle.UTC, digits=9, with_zone=True)
+        ""
+        if observer.connection.since_ns is None
+        else date_time_text(observer.connection.since_ns, TimeStyle.UTC, digits=9, with_zone=True)
     )
     response = observer.raft_disabled.value.strip() if observer.raft_disabled is not None else ""
-    detail = response or (observer.detail if observer.phase is Phase.POLLING else "")
+    detail = response or (observer.connection.detail if observer.connection.phase is Phase.POLLING else "")
     state = phase_text(observer, now_ns)[1]
     lines = (since, observer_title(observer), state, problem.sentence, problem.next_step, detail)
     return "\n".join(line for line in lines if line)

@@ -466,7 +466,7 @@ def _ago_text(age_ns: int) -> str:
 
 def _wait_text(problem: ConnectionProblem, now_ns: int) -> str:
     observer = problem.observer
-    if observer.phase is not Phase.BACKOFF or observer.retry_at_ns is None:
+    if observer.connection.phase is not Phase.BACKOFF or observer.connection.retry_at_ns is None:
         return ""
-    wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
-    return f"Attempt {observer.attempt + 1} in {age_text(wait_s * NS)}"
+    wait_s = max(0, -(-(observer.connection.retry_at_ns - now_ns) // NS))
+    return f"Attempt {observer.connection.attempt + 1} in {age_text(wait_s * NS)}"

@@ -275,7 +275,7 @@ class SubscriptionsButton(FlatButton):
 def traffic_text(state: ClusterState, topic: Topic, now_ns: int) -> str:
     """Return how many messages of a topic arrive from all gateways, or when its data last arrived."""
     observers = active_observers(state)
-    rate_hz = sum(observer.topics[topic].rate_hz for observer in observers)
+    rate_hz = sum(observer.traffic.topics[topic].rate_hz for observer in observers)
     if rate_hz and types_of(topic) & PERIODIC_TYPES:
         return f"{amount_text(round(60 * rate_hz))} per minute"
     last_ns = max((_last_ns(topic, observer) for observer in observers), default=0)
@@ -292,7 +292,7 @@ def _last_ns(topic: Topic, observer: ObserverState) -> int:
         Topic.SNAPSHOT: report.snapshot,
         Topic.CUSTOM_METRICS: report.metrics,
     }.get(topic)
-    return observer.topics[topic].last_seen_ns or (0 if found is None else found.at_ns)
+    return observer.traffic.topics[topic].last_seen_ns or (0 if found is None else found.at_ns)
 
 
 def _off_text(since_ns: int | None, now_ns: int, times: TimeStyle) -> str:

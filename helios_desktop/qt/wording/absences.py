@@ -83,12 +83,14 @@ def _common_absence(state: ClusterState, topic: Topic, now_ns: int) -> str:
     observers = active_observers(state)
     if not observers:
         return "No data: not connected. Try the demo or connect to a cluster."
-    working = [observer for observer in observers if observer.phase in {Phase.SYNCING, Phase.LIVE, Phase.POLLING}]
+    working = [
+        observer for observer in observers if observer.connection.phase in {Phase.SYNCING, Phase.LIVE, Phase.POLLING}
+    ]
     if not working:
-        if any(is_connecting(observer) and not observer.attempt for observer in observers):
+        if any(is_connecting(observer) and not observer.connection.attempt for observer in observers):
             return "No data yet: connecting."
         return "No data: not connected. See the top of the window."
-    if not any(observer.topics[topic].requested for observer in working):
+    if not any(observer.traffic.topics[topic].requested for observer in working):
         return f"No data: {topic.value} is turned off. Turn it on under Subscriptions."
     best = min(working, key=lambda observer: connection_rank(observer, now_ns))
     return _waiting_text(best, now_ns) if best.report.status is None else ""
@@ -97,9 +99,9 @@ def _common_absence(state: ClusterState, topic: Topic, now_ns: int) -> str:
 def _waiting_text(observer: ObserverState, now_ns: int) -> str:
     """Return what an open connection without a status is waiting for."""
     gateway, cause = observer_title(observer), cause_of(observer, now_ns)
-    if observer.phase is Phase.SYNCING:
+    if observer.connection.phase is Phase.SYNCING:
         return f"Connected to {gateway}, waiting for its first message."
-    if observer.phase is Phase.POLLING:
+    if observer.connection.phase is Phase.POLLING:
         return f"WebSocket to {gateway} blocked. Waiting for the first status over REST."
     if cause is Cause.RAFT_NOT_ENABLED:
         return f"Connected, but Raft is not enabled on {gateway}. Connect to another gateway."

@@ -86,11 +86,11 @@ def connection_summary(state: ClusterState, now_ns: int) -> ConnectionText:
 
 def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
     """Return the connections, without the closed ones to nodes that are no longer members, or to former addresses."""
-    is_offline = all(observer.phase is Phase.CLOSED for observer in state.observers.values())
+    is_offline = all(observer.connection.phase is Phase.CLOSED for observer in state.observers.values())
     return tuple(
         observer
         for observer in state.observers.values()
-        if observer.phase is not Phase.CLOSED
+        if observer.connection.phase is not Phase.CLOSED
         or observer.node in state.members
         or (observer.node is None and (is_offline or not observer.capabilities.is_own_process))
     )
@@ -98,7 +98,7 @@ def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
 
 def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     """Return severity and name of the phase of a connection."""
-    match observer.phase:
+    match observer.connection.phase:
         case Phase.IDLE | Phase.CLOSED:
             return Health.UNKNOWN, "Disconnected"
         case Phase.AUTHENTICATING:
@@ -112,16 +112,16 @@ def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
         case Phase.BACKOFF:
             return Health.DEGRADED, _backoff_text(observer, now_ns)
         case Phase.REJECTED:
-            return Health.CRITICAL, _rejected_text(observer.cause)
+            return Health.CRITICAL, _rejected_text(observer.connection.cause)
         case Phase.LIVE:
             return _live_text(observer, now_ns)
 
 
 def cause_of(observer: ObserverState, now_ns: int) -> Cause:
     """Return the cause of a problem, for `explain`; NONE if there is none, or while it is connecting."""
-    match observer.phase:
+    match observer.connection.phase:
         case Phase.BACKOFF | Phase.REJECTED:
-            return observer.cause
+            return observer.connection.cause
         case Phase.POLLING:
             return Cause.SOCKET_BLOCKED
         case Phase.LIVE:
@@ -129,14 +129,14 @@ def cause_of(observer: ObserverState, now_ns: int) -> Cause:
             if _is_unresponsive(observer, now_ns):
                 return Cause.NONE
             cause = missing_status_cause(observer, now_ns)
-            return observer.cause if cause is Cause.NONE else cause
+            return observer.connection.cause if cause is Cause.NONE else cause
         case _:
             return Cause.NONE
 
 
 def needs_sign_in(observer: ObserverState) -> bool:
     """Whether only other credentials can help."""
-    return observer.phase in {Phase.REJECTED, Phase.LIVE} and observer.cause in _NEED_SIGN_IN
+    return observer.connection.phase in {Phase.REJECTED, Phase.LIVE} and observer.connection.cause in _NEED_SIGN_IN
 
 
 def is_stale(observer: ObserverState, now_ns: int) -> bool:
@@ -144,29 +144,35 @@ def is_stale(observer: ObserverState, now_ns: int) -> bool:
 
     Without a subscription to status, any message counts. So does an error from the gateway of a stopped node.
     """
-    last_report_ns = observer.opened_ns if observer.last_status_ns is None else observer.last_status_ns
-    has_no_status = is_reported_down(observer) or not observer.topics[Topic.STATUS].requested
-    if has_no_status and observer.last_ns is not None and observer.phase is Phase.LIVE:
-        last_report_ns = observer.last_ns
-    if now_ns - observer.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
+    last_report_ns = (
+        observer.connection.opened_ns
+        if observer.freshness.last_status_ns is None
+        else observer.freshness.last_status_ns
+    )
+    has_no_status = is_reported_down(observer) or not observer.traffic.topics[Topic.STATUS].requested
+    if has_no_status and observer.traffic.last_ns is not None and observer.connection.phase is Phase.LIVE:
+        last_report_ns = observer.traffic.last_ns
+    if now_ns - observer.traffic.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
         return False
-    return observer.is_silent or (last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns)
+    return observer.freshness.is_silent or (
+        last_report_ns is not None and now_ns - last_report_ns > observer.stale_after_ns
+    )
 
 
 def awaits_first_status(observer: ObserverState) -> bool:
     """Whether the connection is open, and the first status has not arrived yet."""
-    is_due = observer.topics[Topic.STATUS].requested and not is_reported_down(observer)
-    return observer.phase is Phase.LIVE and observer.report.status is None and is_due
+    is_due = observer.traffic.topics[Topic.STATUS].requested and not is_reported_down(observer)
+    return observer.connection.phase is Phase.LIVE and observer.report.status is None and is_due
 
 
 def is_connecting(observer: ObserverState) -> bool:
     """Whether a connection attempt is in progress."""
-    return observer.phase in {Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING}
+    return observer.connection.phase in {Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING}
 
 
 def connection_rank(observer: ObserverState, now_ns: int) -> int:
     """Return how bad the state of a connection is, for comparisons: 0 is live."""
-    match observer.phase:
+    match observer.connection.phase:
         case Phase.REJECTED:
             return 6
         case Phase.BACKOFF:
@@ -175,7 +181,7 @@ def connection_rank(observer: ObserverState, now_ns: int) -> int:
             return 4
         case Phase.AUTHENTICATING | Phase.CONNECTING | Phase.SYNCING:
             # Until a retry succeeds, it ranks like the backoff before it.
-            return 5 if observer.attempt else 2
+            return 5 if observer.connection.attempt else 2
         case Phase.POLLING:
             return 1
         case Phase.LIVE:
@@ -195,7 +201,7 @@ def _open_connection_rank(observer: ObserverState, now_ns: int) -> int:
 
 def _is_unresponsive(observer: ObserverState, now_ns: int) -> bool:
     """Whether not even responses to pings arrive."""
-    last_report_ns = observer.opened_ns if observer.last_ns is None else observer.last_ns
+    last_report_ns = observer.connection.opened_ns if observer.traffic.last_ns is None else observer.traffic.last_ns
     return last_report_ns is not None and now_ns - last_report_ns > STALE_AFTER_NS
 
 
@@ -220,18 +226,18 @@ def _live_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
 
 
 def _polling_text(observer: ObserverState, now_ns: int) -> str:
-    if observer.last_status_ns is None:
+    if observer.freshness.last_status_ns is None:
         return "Polling over REST, no response yet"
-    age = age_text(now_ns - observer.last_status_ns)
+    age = age_text(now_ns - observer.freshness.last_status_ns)
     return f"Polling over REST, stale: {age} ago" if is_stale(observer, now_ns) else f"Polling over REST, {age} ago"
 
 
 def _backoff_text(observer: ObserverState, now_ns: int) -> str:
-    if observer.retry_at_ns is None:
-        return f"Reconnecting (attempt {observer.attempt + 1})"
+    if observer.connection.retry_at_ns is None:
+        return f"Reconnecting (attempt {observer.connection.attempt + 1})"
     # Round up, so that "0 s" is not shown before the attempt begins.
-    wait_s = max(0, -(-(observer.retry_at_ns - now_ns) // NS))
-    return f"Reconnecting in {age_text(wait_s * NS)} (attempt {observer.attempt + 1})"
+    wait_s = max(0, -(-(observer.connection.retry_at_ns - now_ns) // NS))
+    return f"Reconnecting in {age_text(wait_s * NS)} (attempt {observer.connection.attempt + 1})"
 
 
 def _rejected_text(cause: Cause) -> str:
@@ -285,7 +291,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
     @property
     def level(self) -> Health:
         """Critical only if there will be no further attempt."""
-        return Health.CRITICAL if self.observer.phase is Phase.REJECTED else Health.DEGRADED
+        return Health.CRITICAL if self.observer.connection.phase is Phase.REJECTED else Health.DEGRADED
 
     @property
     def sentence(self) -> str:
@@ -325,9 +331,13 @@ class ProblemTracker:
 
     def _failure_of(self, observer: ObserverState, now_ns: int) -> Failure:
         cause = cause_of(observer, now_ns)
-        if cause is Cause.NONE and is_connecting(observer) and observer.attempt:
+        if cause is Cause.NONE and is_connecting(observer) and observer.connection.attempt:
             return self._known.get(observer.name, Failure(Cause.NONE))
-        if cause is not observer.cause:
+        if cause is not observer.connection.cause:
             return Failure(cause)
         # While the connection works in part, the detail is only in "Copy details".
-        return Failure(cause, "" if observer.phase is Phase.POLLING else observer.detail, diagnosis=observer.diagnosis)
+        return Failure(
+            cause,
+            "" if observer.connection.phase is Phase.POLLING else observer.connection.detail,
+            diagnosis=observer.connection.diagnosis,
+        )

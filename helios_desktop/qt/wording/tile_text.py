@@ -144,7 +144,7 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
     is_old = is_past or node.is_stale
     if off_since_ns(state, Topic.STATUS) is not None:
         yield TileValue("Term and lag", TURNED_OFF, is_off=True)
-        is_old = observer.opened_ns is None or observer.report.stopped is not None
+        is_old = observer.connection.opened_ns is None or observer.report.stopped is not None
     else:
         yield TileValue("Term", _count(node.term), is_old)
         if role is Role.LEADER and not state.has_hindsight:
@@ -192,7 +192,7 @@ def _snapshot_text(observer: ObserverState, now_ns: int) -> str:
         return "none yet"
     age_ms = None if snapshot.statistics is None else snapshot.statistics.latest_snapshot_age_ms
     # A pushed snapshot has a size. An index that changed between two timely statuses is new, too.
-    is_new = snapshot.size_bytes is not None or known.at_ns > (observer.steady_ns or known.at_ns)
+    is_new = snapshot.size_bytes is not None or known.at_ns > (observer.freshness.steady_ns or known.at_ns)
     if age_ms is None and not (is_new and snapshot.statistics is None and known.observation.kind is Kind.FRAME):
         return f"index {count_text(snapshot.index)}"
     return f"{rough_age_text(now_ns - known.at_ns + (age_ms or 0) * 1_000_000)} ago"

@@ -463,7 +463,7 @@ class ObservedCluster:
             node
             for node, observer in observers_by_node(state.observers.values()).items()
             if node in state.nodes
-            and not observer.is_stale
+            and not observer.freshness.is_stale
             and observer.report.stopped is None
             and not observer.is_refused
         )

@@ -44,7 +44,7 @@ def test_status_with_too_many_members_is_counted_but_does_not_change_them(*, is_
     assert types(scene.frame("node1", "status", data)) == []
     assert scene.state.members.keys() == set(THREE)
     assert scene.commit_index == 2
-    assert scene.observer("node1").counters.partly_parsed == 1
+    assert scene.observer("node1").traffic.counters.partly_parsed == 1
     assert types(scene.frame("node1", "status", guide_status("node1", ["node2", "node3"], 3))) == []
 
 
@@ -85,7 +85,7 @@ def test_rest_response_with_too_many_members_is_counted() -> None:
     scene.frame("node1", "status", guide_status("node1", ["node2", "node3"]))
     scene.rest("node1", RestCall.STATUS, real_data("node1", "Leader", 6, 2, ("node1", *TOO_MANY)))
     assert scene.state.members.keys() == set(THREE)
-    assert scene.observer("node1").counters.partly_parsed == 1
+    assert scene.observer("node1").traffic.counters.partly_parsed == 1
 
 
 def test_parts_that_exceed_limits_are_left_out() -> None:

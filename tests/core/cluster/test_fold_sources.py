@@ -63,7 +63,7 @@ def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
 
 def test_member_that_never_responded_is_known_by_its_address(scene: Scene) -> None:
     assert [one.node for one in scene.state.observers.values()] == ["a", "b", "c"]
-    assert [one.is_stale for one in scene.state.observers.values()] == [False, True, True]
+    assert [one.freshness.is_stale for one in scene.state.observers.values()] == [False, True, True]
 
 
 def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(scene: Scene) -> None:
@@ -71,9 +71,9 @@ def test_server_of_another_cluster_is_ignored_until_it_belongs_to_this_one(scene
     scene.text("a:1", "a orders", Kind.REST)
     other = scene.observer("b:1")
     assert other.other_cluster is not None
-    assert (other.other_cluster.value, other.report, other.is_stale) == ("billing", MemberReport(), True)
+    assert (other.other_cluster.value, other.report, other.freshness.is_stale) == ("billing", MemberReport(), True)
     scene.text("b:1", "b orders", Kind.REST)
-    assert (scene.observer("b:1").other_cluster, scene.observer("b:1").is_stale) == (None, False)
+    assert (scene.observer("b:1").other_cluster, scene.observer("b:1").freshness.is_stale) == (None, False)
 
 
 def test_checkpoint_restores_the_memory_with_the_type_of_its_source(scene: Scene) -> None:

@@ -204,7 +204,7 @@ def test_repeated_messages_keep_unchanged_parts_the_same_objects() -> None:
     assert after.nodes is before.nodes
     assert after.leaderships is before.leaderships
     assert after.gaps is before.gaps
-    assert after.observers["node3"].topics is not None
+    assert after.observers["node3"].traffic.topics is not None
     assert after.observers["node1"].report.status is before.observers["node1"].report.status
 
 

@@ -95,7 +95,7 @@ class Watched:
     async def until_paused(self) -> None:
         """Wait until the first session was ended because it sent too much."""
         async with asyncio.timeout(60):
-            while self.monitor.state.observers[FIRST].cause is not Cause.TOO_MUCH_DATA:  # noqa: ASYNC110 - a few turns
+            while self.monitor.state.observers[FIRST].connection.cause is not Cause.TOO_MUCH_DATA:  # noqa: ASYNC110 - a few turns
                 await asyncio.sleep(0)
 
 
@@ -127,8 +127,8 @@ async def test_member_that_sends_too_much_is_visibly_disconnected_for_a_minute(w
     await watched.until_paused()
     state = watched.monitor.state
     assert [session.is_running for session in watched.sessions] == [False, False]
-    assert state.observers[FIRST].detail == "2\xa0MB per minute"
-    assert 60 <= ((state.observers[FIRST].retry_at_ns or 0) - watched.now_ns) / NS < 61
+    assert state.observers[FIRST].connection.detail == "2\xa0MB per minute"
+    assert 60 <= ((state.observers[FIRST].connection.retry_at_ns or 0) - watched.now_ns) / NS < 61
     assert [(gap.observer, gap.until_ns) for gap in state.gaps] == [(FIRST, None)]
 
 

@@ -106,7 +106,7 @@ async def test_times_follow_a_clock_change_and_ages_stay(by_ns: int) -> None:
     assert changed.at_ns == START_NS + 11 * NS + by_ns
     assert monitor.now_ns() == monitor.state.now_ns == START_NS + 20 * NS + by_ns
     assert monitor.state.leaderships[-1].since_ns == START_NS + NS + by_ns, "it has been the leader for 19 s"
-    assert monitor.state.observers["node1"].token_expires_at_ns == START_NS + 3_600 * NS + by_ns
+    assert monitor.state.observers["node1"].connection.token_expires_at_ns == START_NS + 3_600 * NS + by_ns
     assert jumps == [end + 1], "one status came before the next tick"
     assert monitor.log.first == end + 1, "event numbers go on"
     (_key, terms), *_others = ((key, series) for key, series in monitor.series.items() if key.kind == "term")

@@ -57,7 +57,7 @@ async def test_frames_are_applied_at_the_end_of_the_event_loop_turn(observed: Ob
         assert len(observed.received) == len(observed.sent) - 5
         await asyncio.sleep(0)
         assert observed.received == observed.sent
-    assert observed.monitor.state.observers["node1"].messages == 15
+    assert observed.monitor.state.observers["node1"].traffic.messages == 15
 
 
 async def test_connection_changes_are_applied_immediately_after_earlier_frames(observed: ObservedMonitor) -> None:
@@ -67,7 +67,7 @@ async def test_connection_changes_are_applied_immediately_after_earlier_frames(o
     observed.send_frames(2)
     observed.send_phase(Phase.BACKOFF)
     assert observed.received == observed.sent
-    assert observed.monitor.state.observers["node1"].phase is Phase.BACKOFF
+    assert observed.monitor.state.observers["node1"].connection.phase is Phase.BACKOFF
 
 
 async def test_batch_size_is_limited(observed: ObservedMonitor) -> None:

@@ -92,7 +92,11 @@ async def test_exception_of_a_session_stays_at_its_member(watching: Watching, mo
     async with asyncio.timeout(60):
         assert len({await started.get() for _ in range(3)}) == 3
     (failed,) = monitor.state.observers.values()
-    assert (failed.name, failed.cause, failed.detail) == ("127.0.0.1:8080", Cause.INTERNAL_ERROR, "ValueError")
+    assert (failed.name, failed.connection.cause, failed.connection.detail) == (
+        "127.0.0.1:8080",
+        Cause.INTERNAL_ERROR,
+        "ValueError",
+    )
     running.cancel()
     await asyncio.wait({running})
     assert running.cancelled()
@@ -109,7 +113,7 @@ async def test_frame_that_breaks_the_fold_stays_at_its_member(
     monkeypatch.setattr("helios_desktop.core.cluster.projection.fold", broken_fold)
     monitor, running = await watching(CONFIG)
     causes: asyncio.Queue[Cause] = asyncio.Queue()
-    monitor.listen(lambda one, _events: causes.put_nowait(monitor.state.observers[one.observer].cause))
+    monitor.listen(lambda one, _events: causes.put_nowait(monitor.state.observers[one.observer].connection.cause))
     FakeSession.on_observation(Observation("127.0.0.1:8080", 1, 1, Kind.FRAME, "odd"))
     FakeSession.on_observation(Observation("other", 1, 1, Kind.FRAME, PONG))
     async with asyncio.timeout(60):

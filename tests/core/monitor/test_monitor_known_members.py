@@ -42,7 +42,7 @@ async def started(config: ClusterConfig, folder: Path, earlier: Mapping[str, Ide
 
 
 def has_phase(monitor: Monitor, name: str, phase: Phase) -> bool:
-    return name in monitor.state.observers and monitor.state.observers[name].phase is phase
+    return name in monitor.state.observers and monitor.state.observers[name].connection.phase is phase
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ async def test_another_cluster_at_an_earlier_address_is_not_watched_and_gets_no_
         async with started(config, tmp_path, {name: earlier}) as monitor:
             await until(lambda: bool(monitor.state.members) or has_phase(monitor, name, Phase.REJECTED))
             assert bool(monitor.state.members) is is_watched
-            assert monitor.state.observers[name].cause is (Cause.NONE if is_watched else Cause.OTHER_CLUSTER)
+            assert monitor.state.observers[name].connection.cause is (Cause.NONE if is_watched else Cause.OTHER_CLUSTER)
     assert member.count(Call.LOGIN) == (has_users and is_watched)
 
 

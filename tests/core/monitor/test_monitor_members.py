@@ -42,7 +42,7 @@ async def test_removed_member_is_disconnected_and_reconnected_when_it_returns() 
                     await asyncio.sleep(0.01)
             await _until(lambda: _sessions() == [*three, "session node4"])
             await _until(lambda: not monitor.state.nodes["node4"].is_stale)
-            epochs.append(monitor.state.observers["node4"].epoch)
+            epochs.append(monitor.state.observers["node4"].connection.epoch)
             assert await demo.fault({"fault": "remove", "node": "node4"}) is None
             await _until(lambda: _sessions() == three)
         # Otherwise the new process would be compared with the old one, for example with its commit index.

@@ -51,7 +51,7 @@ async def until_phase(monitor: Monitor, phase: Phase) -> None:
     changed = asyncio.Event()
     stop = monitor.listen(lambda _observation, _events: changed.set())
     async with asyncio.timeout(50):
-        while not any(observer.phase is phase for observer in monitor.state.observers.values()):
+        while not any(observer.connection.phase is phase for observer in monitor.state.observers.values()):
             changed.clear()
             await changed.wait()
     stop()

@@ -84,7 +84,7 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
     assert [address.host for address in replay.config.addresses] == ["a.example", "b.example"]
     assert replay.config.credentials == Credentials()
     await replay.seek(BEGIN_NS + SECONDS * NS)
-    assert replay.state.observers["node1"].messages == SECONDS
+    assert replay.state.observers["node1"].traffic.messages == SECONDS
     await replay.close()
     assert content_of(recording) == before
 

@@ -79,8 +79,8 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
         numbers.append(number)
     assert numbers == sorted(set(numbers))
     assert replay.log.end == story.monitor.log.end
-    assert {name: one.messages for name, one in replay.state.observers.items()} == {
-        name: one.messages for name, one in story.monitor.state.observers.items()
+    assert {name: one.traffic.messages for name, one in replay.state.observers.items()} == {
+        name: one.traffic.messages for name, one in story.monitor.state.observers.items()
     }
     await replay.close()
 

@@ -242,4 +242,4 @@ def test_gateway_with_a_wrong_clock_and_a_huge_uptime_survives_a_checkpoint() ->
     pong = {"type": "pong", "timestamp": "9999-01-01T00:00:00Z"}
     ping = Observation("n1", 1, START_NS, Kind.SENT, '{"type":"ping"}')
     frames = (Observation("n1", 1, START_NS + 1, Kind.FRAME, json.dumps(one)) for one in (status, uptime, pong))
-    assert (check([ping, *frames]).observers["n1"].clock_offset_ns or 0) > 2**64
+    assert (check([ping, *frames]).observers["n1"].traffic.clock_offset_ns or 0) > 2**64

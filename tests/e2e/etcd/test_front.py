@@ -76,9 +76,9 @@ async def test_members_that_only_the_front_reaches_are_watched_through_it(
             await until(lambda: monitor.state.health.leader not in {None, leader.name})
             await until(lambda: monitor.state.health.members[leader.name].reachability is not Reachability.REACHABLE)
             process.kill()
-            await until(lambda: all(one.phase is Phase.BACKOFF for one in monitor.state.observers.values()))
+            await until(lambda: all(one.connection.phase is Phase.BACKOFF for one in monitor.state.observers.values()))
             # That would be evidence that the members have stopped.
-            assert all(one.cause is not Cause.REFUSED for one in monitor.state.observers.values())
+            assert all(one.connection.cause is not Cause.REFUSED for one in monitor.state.observers.values())
 
 
 async def test_cluster_whose_list_the_proxy_hides_is_not_called_healthy(create_cluster: Callable[..., Cluster]) -> None:

@@ -257,9 +257,11 @@ async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
 async def test_desktop_app_is_asked_to_update_by_a_later_gateway(observed: Observed) -> None:
     observed.cluster.observations_protocol = f"helios-observations-{FOLD_VERSION + 1}"
     async with observed.serving(), watching(observed.url) as monitor:
-        await until(lambda: any(one.cause is Cause.UPDATE_NEEDED for one in monitor.state.observers.values()))
+        await until(
+            lambda: any(one.connection.cause is Cause.UPDATE_NEEDED for one in monitor.state.observers.values())
+        )
         (observer,) = monitor.state.observers.values()
-        assert f"update this client to Helios Desktop {program_version()}" in observer.detail
+        assert f"update this client to Helios Desktop {program_version()}" in observer.connection.detail
         assert assess(monitor.state).level is Health.UNKNOWN
         assert not monitor.state.members
 
@@ -271,7 +273,7 @@ async def test_desktop_app_shows_unknown_without_the_gateway_and_recovers(observ
             monitor = await stack.enter_async_context(watching(observed.url))
             await until(lambda: assess(monitor.state).level is Health.HEALTHY)
         await until(lambda: assess(monitor.state).level is Health.UNKNOWN)
-        await until(lambda: all("refused" in one.detail for one in monitor.state.observers.values()))
+        await until(lambda: all("refused" in one.connection.detail for one in monitor.state.observers.values()))
         assert not any(one.is_lost for one in monitor.state.health.members.values()), (
             "only the gateway refuses connections"
         )

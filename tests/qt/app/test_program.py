@@ -34,7 +34,7 @@ async def until(condition: Callable[[], bool]) -> None:
 
 def phases(opened: OpenCluster) -> set[Phase]:
     assert opened.monitor is not None
-    return {observer.phase for observer in opened.monitor.state.observers.values()}
+    return {observer.connection.phase for observer in opened.monitor.state.observers.values()}
 
 
 @pytest.mark.slow

@@ -66,7 +66,7 @@ async def test_failover_and_lost_gateway_are_shown(
 
     await until(lambda: panels.header.headline.text == "Unknown")
     await until(lambda: panels.header.headline.sentence.startswith("Connection refused"))
-    assert Phase.LIVE not in {observer.phase for observer in monitor.state.observers.values()}
+    assert Phase.LIVE not in {observer.connection.phase for observer in monitor.state.observers.values()}
     window.close()
     await window.wait_closed()
     await window.shut_down()

@@ -101,12 +101,12 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
         "took_s": took_s,
         "gaps_s": sorted(gaps),
         "clicks_s": sorted(watcher.answers),
-        "lost": unrecorded + sum(observer.lost for observer in monitor.state.observers.values()),
+        "lost": unrecorded + sum(observer.traffic.lost for observer in monitor.state.observers.values()),
     }
 
 
 def _seen(monitor: Monitor) -> int:
-    return sum(observer.messages for observer in monitor.state.observers.values())
+    return sum(observer.traffic.messages for observer in monitor.state.observers.values())
 
 
 async def _until(condition: Callable[[], bool]) -> None:

@@ -28,7 +28,8 @@ def has_cluster_term_fallen(state: ClusterState, before: ObserverState, after: O
     if not (had_fallen or _has_term_fallen(before, after)) or (state.term or 0) <= term:
         return False
     return not any(
-        not observer.is_stale and (observer.report.present_term or 0) > term for observer in state.observers.values()
+        not observer.freshness.is_stale and (observer.report.present_term or 0) > term
+        for observer in state.observers.values()
     )
 
 

@@ -77,7 +77,12 @@ class Evidence:
 
     def _is_valid(self, observer: ObserverState) -> bool:
         report = observer.report
-        if observer.is_catching_up or observer.is_refused or report.stopped is not None or report.role is None:
+        if (
+            observer.connection.is_catching_up
+            or observer.is_refused
+            or report.stopped is not None
+            or report.role is None
+        ):
             return False
         return self.now_ns - report.reported_ns <= observer.valid_ns
 
@@ -123,10 +128,10 @@ class Evidence:
     def is_running(self, node: str, since_ns: int) -> bool:
         """Return whether the member has responded to the monitor during the whole time since then."""
         observer = self.valid.get(node)
-        if observer is None or observer.steady_ns is None:
+        if observer is None or observer.freshness.steady_ns is None:
             return False
         restart = observer.report.restart
-        return max(observer.steady_ns, 0 if restart is None else restart.at_ns) <= since_ns
+        return max(observer.freshness.steady_ns, 0 if restart is None else restart.at_ns) <= since_ns
 
     def missing_links(self, node: str) -> int:
         """Return how many of its links to other members are proved to have been down lately."""
@@ -211,8 +216,8 @@ class Evidence:
 
 
 def _is_first_attempt(observer: ObserverState) -> bool:
-    is_first = (observer.phase, observer.epoch) in {(Phase.CONNECTING, 0), (Phase.LIVE, 1)}
-    return is_first and observer.last_status_ns is None and observer.report.timed_out is None
+    is_first = (observer.connection.phase, observer.connection.epoch) in {(Phase.CONNECTING, 0), (Phase.LIVE, 1)}
+    return is_first and observer.freshness.last_status_ns is None and observer.report.timed_out is None
 
 
 def quorum_of(voters: int) -> int:

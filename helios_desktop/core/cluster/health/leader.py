@@ -73,7 +73,7 @@ def find_leadership(evidence: Evidence) -> Leadership:
 
 def is_reported_stopped(observer: ObserverState) -> bool:
     """Return whether a connected server reports that its member is stopped."""
-    return observer.report.stopped is not None and observer.opened_ns is not None
+    return observer.report.stopped is not None and observer.connection.opened_ns is not None
 
 
 def find_elections(state: ClusterState, since_ns: int) -> list[LeadershipSpan]:
@@ -121,7 +121,7 @@ def _has_contact(leader: str, follower: str, evidence: Evidence) -> bool:
     contact, observer = evidence.contacts(follower).get(leader), evidence.observers.get(leader)
     if contact is None or leader in evidence.valid:
         return True
-    last_ns = 0 if observer is None or evidence.measurements(leader) else observer.last_ns or 0
+    last_ns = 0 if observer is None or evidence.measurements(leader) else observer.traffic.last_ns or 0
     return contact.is_lost is False and (contact.contact_ns or 0) > last_ns + evidence.capabilities.status_period_ns
 
 
@@ -149,7 +149,10 @@ def _may_lead(leader: str, term: int | None, reported_ns: int, evidence: Evidenc
     if is_reported_stopped(observer):
         return False
     # If the member stopped together with its server, the others notice that soon.
-    return not observer.is_refused or reported_ns > (observer.last_ns or 0) + evidence.capabilities.contact_timeout_ns
+    return (
+        not observer.is_refused
+        or reported_ns > (observer.traffic.last_ns or 0) + evidence.capabilities.contact_timeout_ns
+    )
 
 
 def _has_resigned(leader: str, term: int | None, evidence: Evidence) -> bool:

@@ -150,7 +150,7 @@ def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverSta
         if observer.report.has_role(Role.LEADER)
         else observer.report.status and observer.report.status.value.leader
         for observer in state.observers.values()
-        if observer.node in removed and not observer.is_stale and observer is not lister
+        if observer.node in removed and not observer.freshness.is_stale and observer is not lister
     )
     return any(leader in removed for leader in leaders)
 

@@ -38,7 +38,7 @@ def collect_nodes(
                 commit_index=None if status is None else status.commit_index,
                 last_applied=None if status is None else status.applied_index,
                 reported_ns=None if status is None else status.at_ns,
-                is_stale=observer.is_stale or report.stopped is not None,
+                is_stale=observer.freshness.is_stale or report.stopped is not None,
                 uptime_ns=None if uptime is None else uptime.value.current_ns,
                 history=None if report.uptime_history is None else report.uptime_history.value,
                 snapshot=report.snapshot,

@@ -69,7 +69,7 @@ def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
     if checked_ns is None or evidence.now_ns - checked_ns > evidence.cut_off_ns + NS:
         return member
     observer = evidence.valid.get(member.id)
-    is_back = observer is not None and (observer.steady_ns or 0) > (before.since_ns or 0)
+    is_back = observer is not None and (observer.freshness.steady_ns or 0) > (before.since_ns or 0)
     is_reachable = member.reachability is Reachability.REACHABLE and member.reason is not None
     if is_reachable and member.reason is not None and (member.reason.at_ns or 0) < checked_ns:
         return before  # that report is older than the one that showed the loss
@@ -145,8 +145,8 @@ def _gone_since_ns(node: str, evidence: Evidence) -> int:
     if observer is None or node in evidence.valid or evidence.measurements(node):
         return 0
     if observer.capabilities.is_own_process:
-        return (observer.last_ns or 0) + observer.capabilities.status_period_ns
-    return observer.last_ns or 0
+        return (observer.traffic.last_ns or 0) + observer.capabilities.status_period_ns
+    return observer.traffic.last_ns or 0
 
 
 def _find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str | None:
@@ -169,12 +169,12 @@ def _member_without_contact(node: str, evidence: Evidence, witness: str, contact
     if observer is None:
         known = evidence.observers.get(node)
         if known is not None and not evidence.measurements(node) and evidence.capabilities.is_own_process:
-            lost_ns = min(lost_ns, known.last_ns or lost_ns)  # a new leader only knows about its own term
+            lost_ns = min(lost_ns, known.traffic.last_ns or lost_ns)  # a new leader only knows about its own term
         return _member(node, Reachability.UNREACHABLE, text, shown_by, since_ns=lost_ns)
     # After a pause, its first reports can come before the leader's report that it responds again.
-    is_back = shown_by.received_ns < (observer.steady_ns or 0) + NS
+    is_back = shown_by.received_ns < (observer.freshness.steady_ns or 0) + NS
     has_run = observer.report.reported_ns > lost_ns + evidence.capabilities.contact_timeout_ns
-    if contact.silent_ns < evidence.cut_off_ns or is_back or observer.opened_ns is None or not has_run:
+    if contact.silent_ns < evidence.cut_off_ns or is_back or observer.connection.opened_ns is None or not has_run:
         text = f"is running, but has not responded to {witness} recently"
         return _member(node, Reachability.UNKNOWN, text, shown_by, _own_role(observer), lost_ns)
     member = _running_but_lost(node, evidence, f"is running, but {text}", shown_by, _own_role(observer))
@@ -262,7 +262,7 @@ def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> Mem
     if observer is not None and evidence.measurements(node):
         text = "is running, but its status times out" if observer.report.timed_out else "has not sent its last status"
         return _member(node, Reachability.UNKNOWN, text, observer.report.measured)
-    last_ns = None if observer is None else observer.last_ns
+    last_ns = None if observer is None else observer.traffic.last_ns
     measured = [other for other in evidence.observers if evidence.measurements(other)]
     absent = sum(member.is_started and other not in measured for other, member in evidence.state.members.items())
     if observer is not None and measured and all(evidence.missing_links(other) >= absent for other in measured):
@@ -280,8 +280,8 @@ def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> Mem
 
 def _is_probably_stopped(observer: ObserverState, evidence: Evidence, leadership: Leadership) -> bool:
     """Return whether more than the monitor's own connection shows that a member which refuses it is down."""
-    refused_ns = evidence.now_ns - (observer.since_ns or 0)
-    if member_since_ns(evidence.state, observer.node or "") > (observer.since_ns or 0) + NS:
+    refused_ns = evidence.now_ns - (observer.connection.since_ns or 0)
+    if member_since_ns(evidence.state, observer.node or "") > (observer.connection.since_ns or 0) + NS:
         return False  # it was added again since
     is_replaced = any(
         (other_observer.report.present_term or 0) > (observer.report.present_term or 0)

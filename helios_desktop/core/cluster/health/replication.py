@@ -67,7 +67,7 @@ def find_links(state: ClusterState) -> tuple[Link, ...]:
     if leader is None:
         return ()
     observer = observers_by_node(state.observers.values(), connected_only=True).get(leader)
-    status = None if observer is None or observer.is_stale else observer.report.status
+    status = None if observer is None or observer.freshness.is_stale else observer.report.status
     links = []
     for target, member in sorted(state.health.members.items()):
         if target == leader:

@@ -84,7 +84,7 @@ def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
     """Yield times until which requests failed because the member was away."""
     yield from (change.at_ns for change in evidence.state.changes if change.node == peer)
     if peer in evidence.valid:
-        yield evidence.valid[peer].steady_ns or 0
+        yield evidence.valid[peer].freshness.steady_ns or 0
 
 
 def _is_slow(round_trip_ms: float, fastest_ms: float) -> bool:

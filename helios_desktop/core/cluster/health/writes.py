@@ -78,7 +78,12 @@ def track_progress(history: WriteHistory, observer: ObserverState) -> WriteHisto
         return history
     status, highest = known.value, Sourced(progress, known.observation)
     before = statuses[-2] if len(statuses) > 1 else None
-    if history.highest is None or before is None or observer.is_catching_up or observer.steady_ns == known.at_ns:
+    if (
+        history.highest is None
+        or before is None
+        or observer.connection.is_catching_up
+        or observer.freshness.steady_ns == known.at_ns
+    ):
         return replace(history, highest=highest, since_ns=known.at_ns)  # it is unknown when these were written
     rise, rises = Rise(status.term or 0, before.after_ns, status.at_ns), history.rises
     is_same_poll = rises and rise.at_ns - rises[-1].at_ns < observer.capabilities.status_period_ns // 4
@@ -330,9 +335,9 @@ def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool
 def _ended_with_leader(evidence: Evidence, leader: str) -> bool:
     """Return whether the leader's status is overdue, and no write is known to have come after its last one."""
     observer = evidence.observers.get(leader)
-    if observer is None or observer.last_status_ns is None or leader in evidence.valid:
+    if observer is None or observer.freshness.last_status_ns is None or leader in evidence.valid:
         return False
-    due_ns = observer.last_status_ns + observer.capabilities.status_period_ns
+    due_ns = observer.freshness.last_status_ns + observer.capabilities.status_period_ns
     return all(rise.after_ns < due_ns for rise in evidence.state.writes.rises)
 
 
@@ -343,9 +348,9 @@ def _is_warming_up(evidence: Evidence) -> bool:
     # A member that is connected next would begin the wait again, after a moment of "Healthy".
     if all(len(evidence.measurements(node)) > 1 for node in evidence.valid) and not evidence.is_connecting():
         return False
-    return evidence.now_ns - min(observer.steady_ns or 0 for observer in evidence.valid.values()) < evidence.paced(
-        _WARM_UP_NS
-    )
+    return evidence.now_ns - min(
+        observer.freshness.steady_ns or 0 for observer in evidence.valid.values()
+    ) < evidence.paced(_WARM_UP_NS)
 
 
 def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, MemberHealth]) -> bool:

@@ -334,7 +334,7 @@ class SeriesStore:
             if observation.kind is Kind.TICK:
                 self._add_periodic(before.last_tick, after, observation.received_ns)
             return
-        if observer.is_catching_up:
+        if observer.connection.is_catching_up:
             return  # the gateway repeats old values after a reconnect
         self._add_reported(after, before.observers.get(observation.observer), observer, observation)
 
@@ -405,7 +405,7 @@ class SeriesStore:
 
     def _add_commit_rate(self, state: ClusterState, before: ObserverState, after: ObserverState) -> None:
         previous, first, last = before.report.status, before.commit_sample, after.commit_sample
-        if previous is None or previous.observation.epoch != after.epoch or first is None or last is None:
+        if previous is None or previous.observation.epoch != after.connection.epoch or first is None or last is None:
             return
         passed_ns = last.at_ns - first.at_ns
         is_valid = is_rate_interval(after, passed_ns) and passed_ns <= _MISSED_PERIODS * STATUS_PERIOD_NS
@@ -422,15 +422,15 @@ class SeriesStore:
         """Add the samples that are taken once per status period."""
         if last_tick is not None and last_tick.received_ns // STATUS_PERIOD_NS == now_ns // STATUS_PERIOD_NS:
             return
-        if any(not observer.is_stale for observer in state.observers.values()):
+        if any(not observer.freshness.is_stale for observer in state.observers.values()):
             self._add_term(state, now_ns)
         if (reporter := _find_range_reporter(state)) is not None:
             self._add_ranges(state, reporter)  # a value that is only sent when it changes is valid until the next
         for observer in state.observers.values():
-            if observer.opened_ns is None or observer.capabilities.has_hindsight:
+            if observer.connection.opened_ns is None or observer.capabilities.has_hindsight:
                 continue
             key = SeriesKey("messages", "", "value", observer.name)
-            self._append(key, observer.rate_hz, state, observer, now_ns)
+            self._append(key, observer.traffic.rate_hz, state, observer, now_ns)
             metrics = observer.report.metrics
             # What was reported before the topic was turned off is not a present value.
             is_new = metrics is not None and metrics.at_ns >= _last_off_ns(state, Topic.CUSTOM_METRICS)
@@ -566,7 +566,9 @@ def _last_off_ns(state: ClusterState, topic: Topic | None) -> float:
 def _find_stand_in(state: ClusterState) -> ObserverState | None:
     """Return the server whose commits are drawn while the leader reports none: the first one that is current."""
     current = (
-        observer for observer in state.observers.values() if not observer.is_stale and not observer.report.stopped
+        observer
+        for observer in state.observers.values()
+        if not observer.freshness.is_stale and not observer.report.stopped
     )
     return next(current, None)
 
@@ -574,7 +576,7 @@ def _find_stand_in(state: ClusterState) -> ObserverState | None:
 def _follower_key_observer(state: ClusterState, observer: ObserverState) -> str | None:
     """Return `SeriesKey.observer` for the values of a follower; None if the leader reports better ones."""
     has_leader = any(
-        other.node is not None and other.node == state.health.leader and not other.is_stale
+        other.node is not None and other.node == state.health.leader and not other.freshness.is_stale
         for other in state.observers.values()
     )
     if has_leader or observer.report.role is None or observer.report.stopped is not None:

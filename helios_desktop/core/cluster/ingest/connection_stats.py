@@ -12,8 +12,10 @@ from helios_desktop.core.cluster.state import (
     MAX_MESSAGE_TYPES,
     MAX_SPANS,
     ClusterState,
+    Freshness,
     ObserverState,
     RateSample,
+    Traffic,
 )
 from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.messages import PUSHED, Unknown
@@ -43,42 +45,44 @@ _UNSUBSCRIBED_NS: Final = 2 * STATUS_PERIOD_NS
 def apply_reading(before: ObserverState, reading: Reading[Any], observation: Observation) -> ObserverState:
     """Return the observer with what its reader has found in an observation, which is counted."""
     now_ns, status = observation.received_ns, reading.report.status
+    capabilities, frame = reading.capabilities or before.capabilities, reading.frame
+    connection, traffic, freshness = before.connection, before.traffic, before.freshness
+    is_status = status is not None and status.observation is observation
+    if observation.epoch != connection.epoch:
+        connection = replace(connection, epoch=observation.epoch)
+    if observation.kind in {Kind.FRAME, Kind.REST, Kind.LOG}:
+        traffic = _count(traffic, reading, observation, is_status=is_status, has_topics=capabilities.has_topics)
+    if reading.is_resumed:
+        connection = replace(connection, is_catching_up=True)
+    if reading.rtt_ns is not None:
+        traffic = replace(traffic, rtt_ns=reading.rtt_ns, clock_offset_ns=reading.clock_offset_ns)
+        if connection.is_catching_up:  # the response to a ping follows the messages that the server repeats
+            connection = replace(connection, is_catching_up=False)
     after = replace(
         before,
         memory=reading.memory,
         report=reading.report,
-        capabilities=reading.capabilities or before.capabilities,
-        epoch=observation.epoch,
+        capabilities=capabilities,
+        # A frame without a type is not a message, so it says nothing about the server.
+        is_simulated=frame.simulated if frame is not None and frame.type else before.is_simulated,
+        connection=connection,
+        traffic=traffic if reading.topics is None else _subscribe(traffic, reading.topics, now_ns),
     )
-    is_status = status is not None and status.observation is observation
-    if observation.kind in {Kind.FRAME, Kind.REST, Kind.LOG}:
-        after = _count(after, reading, observation, is_status=is_status)
     if is_status:
-        is_late = now_ns - (before.last_status_ns or 0) > after.valid_ns
-        after = replace(
-            after,
-            last_status_ns=now_ns,
-            steady_ns=now_ns if is_late else before.steady_ns,
-            is_stale=False,
-            is_silent=False,
-            raft_disabled=None,
-        )
-    elif status is None and before.report.status is not None and after.capabilities.has_hindsight:
-        after = replace(after, last_status_ns=now_ns, is_stale=True)  # its log ends here
-    if reading.is_resumed:
-        after = replace(after, is_catching_up=True)
-    if reading.rtt_ns is not None:
-        # The response to a ping follows the messages that the server repeats.
-        after = replace(after, rtt_ns=reading.rtt_ns, clock_offset_ns=reading.clock_offset_ns, is_catching_up=False)
+        is_late = now_ns - (freshness.last_status_ns or 0) > after.valid_ns
+        freshness = Freshness(now_ns, steady_ns=now_ns if is_late else freshness.steady_ns, is_stale=False)
+        after = replace(after, freshness=freshness, raft_disabled=None)
+    elif status is None and before.report.status is not None and capabilities.has_hindsight:
+        after = replace(after, freshness=replace(freshness, last_status_ns=now_ns, is_stale=True))  # its log ends here
     if reading.is_raft_disabled and after.raft_disabled is None:
         after = replace(after, raft_disabled=Sourced(observation.text, observation))
-    return after if reading.topics is None else _subscribe(after, reading.topics, now_ns)
+    return after
 
 
 def _count(
-    observer: ObserverState, reading: Reading[Any], observation: Observation, *, is_status: bool
-) -> ObserverState:
-    known, frame, now_ns = observer.counters, reading.frame, observation.received_ns
+    traffic: Traffic, reading: Reading[Any], observation: Observation, *, is_status: bool, has_topics: bool
+) -> Traffic:
+    known, frame, now_ns = traffic.counters, reading.frame, observation.received_ns
     by_type, body_type = known.by_type, None if frame is None else type(frame.body)
     if frame is not None:
         name = "malformed" if reading.is_malformed else frame.type
@@ -96,11 +100,11 @@ def _count(
         rest_failures=known.rest_failures + reading.is_error,
         pushed=known.pushed + (body_type in PUSHED),
     )
-    if frame is None and observer.capabilities.has_topics:
-        return replace(observer, counters=counters)  # it only stands in for a message
+    if frame is None and has_topics:
+        return replace(traffic, counters=counters)  # it only stands in for a message
     # The statuses of a source that is polled count as those of a subscription.
     topic = TOPICS_BY_TYPE.get(frame.type) if frame is not None else Topic.STATUS if is_status else None
-    topics = observer.topics
+    topics = traffic.topics
     if topic is not None:
         seen = topics[topic]
         # A message that was sent before its topic was turned off confirms nothing.
@@ -109,19 +113,17 @@ def _count(
             topic: replace(seen, is_confirmed=seen.requested, count=seen.count + 1, last_seen_ns=now_ns),
         }
     return replace(
-        observer,
+        traffic,
         last_ns=now_ns,
-        messages=observer.messages + 1,
-        malformed=observer.malformed + reading.is_malformed,
-        lost=observer.lost + (reading.lost is not None),
+        messages=traffic.messages + 1,
+        malformed=traffic.malformed + reading.is_malformed,
+        lost=traffic.lost + (reading.lost is not None),
         topics=topics,
         counters=counters,
-        # A frame without a type is not a message, so it says nothing about the server.
-        is_simulated=frame.simulated if frame is not None and frame.type else observer.is_simulated,
     )
 
 
-def _subscribe(observer: ObserverState, wanted: frozenset[Topic], now_ns: int) -> ObserverState:
+def _subscribe(traffic: Traffic, wanted: frozenset[Topic], now_ns: int) -> Traffic:
     topics = {
         topic: known
         if known.is_confirmed and known.requested == (topic in wanted)
@@ -132,66 +134,71 @@ def _subscribe(observer: ObserverState, wanted: frozenset[Topic], now_ns: int) -
             resumed_ns=now_ns if topic in wanted and not known.requested else known.resumed_ns,
             is_confirmed=False,
         )
-        for topic, known in observer.topics.items()
+        for topic, known in traffic.topics.items()
     }
-    return replace(observer, topics=topics)
+    return replace(traffic, topics=topics)
 
 
 def close_connection(observer: ObserverState) -> ObserverState:
     """Reset what was only true for the connection that ended."""
     topics = {
         topic: replace(known, is_confirmed=False) if known.is_confirmed else known
-        for topic, known in observer.topics.items()
+        for topic, known in observer.traffic.topics.items()
     }
     return replace(
         observer,
-        opened_ns=None,
-        is_stale=True,
-        is_catching_up=False,
         raft_disabled=None,
-        topics=topics,
+        connection=replace(observer.connection, opened_ns=None, is_catching_up=False),
+        traffic=replace(observer.traffic, topics=topics),
+        freshness=replace(observer.freshness, is_stale=True),
     )
 
 
 def apply_tick(observer: ObserverState, now_ns: int) -> ObserverState:
     """Update rates, confirmed unsubscribes and staleness at a tick. Return the same object if nothing changed."""
-    observer = _update_rates(observer, now_ns)
-    if observer.phase is Phase.LIVE:
+    traffic = _update_rates(observer.traffic, now_ns)
+    if observer.connection.phase is Phase.LIVE:
         confirmed = {
             topic: replace(known, is_confirmed=True)
-            for topic, known in observer.topics.items()
+            for topic, known in traffic.topics.items()
             if not known.requested
             and not known.is_confirmed
             and now_ns - max(known.requested_ns or 0, known.last_seen_ns or 0) >= _UNSUBSCRIBED_NS
         }
         if confirmed:
-            observer = replace(observer, topics={**observer.topics, **confirmed})
-    if not observer.is_stale:
-        last_ns = observer.last_status_ns if observer.last_status_ns is not None else observer.opened_ns
+            traffic = replace(traffic, topics={**traffic.topics, **confirmed})
+    if traffic is not observer.traffic:
+        observer = replace(observer, traffic=traffic)
+    if not observer.freshness.is_stale:
+        last_ns = (
+            observer.freshness.last_status_ns
+            if observer.freshness.last_status_ns is not None
+            else observer.connection.opened_ns
+        )
         if last_ns is not None and now_ns - last_ns > observer.stale_after_ns:
-            return replace(observer, is_stale=True)
+            return replace(observer, freshness=replace(observer.freshness, is_stale=True))
     return observer
 
 
-def _update_rates(observer: ObserverState, now_ns: int) -> ObserverState:
-    samples = observer.rate_samples
-    if samples and samples[-1].messages == observer.messages and not observer.rate_hz:
-        return observer
+def _update_rates(traffic: Traffic, now_ns: int) -> Traffic:
+    samples = traffic.rate_samples
+    if samples and samples[-1].messages == traffic.messages and not traffic.rate_hz:
+        return traffic
     since_ns = now_ns - _RATE_WINDOW_NS
     begin = 0
     while begin + 1 < len(samples) and samples[begin + 1].at_ns <= since_ns:
         begin += 1
-    counts = tuple(topic.count for topic in observer.topics.values())
-    samples = (*samples[begin:], RateSample(now_ns, observer.messages, counts))
+    counts = tuple(topic.count for topic in traffic.topics.values())
+    samples = (*samples[begin:], RateSample(now_ns, traffic.messages, counts))
     base = samples[0]
     # There are no samples while nothing arrives, so the last old one counts as if it were at the window's start.
     passed_s = min(max(now_ns - base.at_ns, NS), _RATE_WINDOW_NS) / NS
     topics = {}
-    for (topic, known), count in zip(observer.topics.items(), base.counts, strict=True):
+    for (topic, known), count in zip(traffic.topics.items(), base.counts, strict=True):
         rate_hz = (known.count - count) / passed_s
         topics[topic] = known if known.rate_hz == rate_hz else replace(known, rate_hz=rate_hz)
-    rate_hz = (observer.messages - base.messages) / passed_s
-    return replace(observer, rate_samples=samples, rate_hz=rate_hz, topics=topics)
+    rate_hz = (traffic.messages - base.messages) / passed_s
+    return replace(traffic, rate_samples=samples, rate_hz=rate_hz, topics=topics)
 
 
 def gap_event(gap: Gap, node: str, observation: Observation) -> Event:
@@ -243,7 +250,9 @@ def gaps_after(
     """Return all gaps after an observation, and those that it has ended."""
     now_ns = observation.received_ns
     gaps, ended = state.gaps, None
-    if before.phase is not after.phase and not (after.phase is Phase.LIVE and reading.may_resume):
+    if before.connection.phase is not after.connection.phase and not (
+        after.connection.phase is Phase.LIVE and reading.may_resume
+    ):
         gaps, ended = _gaps_after_phase_change(state, before, after, observation)
     elif reading.is_resumed is not None:
         # If the server continued where the last connection ended, nothing was missed.
@@ -251,7 +260,7 @@ def gaps_after(
     found = [] if ended is None else [ended]
     if reading.lost is None:
         return gaps, found
-    lost = Gap(after.name, "lost", before.last_ns or now_ns, now_ns, lost=reading.lost or None)
+    lost = Gap(after.name, "lost", before.traffic.last_ns or now_ns, now_ns, lost=reading.lost or None)
     return add_gap(gaps, lost), [lost, *found]
 
 
@@ -260,15 +269,15 @@ def _gaps_after_phase_change(
 ) -> tuple[Gaps, Gap | None]:
     """Open a gap when a connection is lost, and end it when it is live again."""
     gaps, now_ns = state.gaps, observation.received_ns
-    if after.phase in RECEIVING:
+    if after.connection.phase in RECEIVING:
         return end_gap(gaps, now_ns, after.name, "disconnected")
-    if before.phase not in RECEIVING or _open_gap(gaps, after.name, "disconnected", None) is not None:
+    if before.connection.phase not in RECEIVING or _open_gap(gaps, after.name, "disconnected", None) is not None:
         return gaps, None
-    if after.phase is Phase.CLOSED and after.node is not None and after.node not in state.members:
+    if after.connection.phase is Phase.CLOSED and after.node is not None and after.node not in state.members:
         return gaps, None  # the monitor disconnected because the member was removed
     # After a timeout, or if this machine was suspended, data has been missing since the last message.
-    is_since_last = after.cause in {Cause.SILENT, Cause.SLEPT}
-    since_ns = before.last_ns if is_since_last and before.last_ns is not None else now_ns
+    is_since_last = after.connection.cause in {Cause.SILENT, Cause.SLEPT}
+    since_ns = before.traffic.last_ns if is_since_last and before.traffic.last_ns is not None else now_ns
     return add_gap(gaps, Gap(after.name, "disconnected", since_ns)), None
 
 
@@ -279,19 +288,27 @@ def is_reported_down(observer: ObserverState) -> bool:
 
 def is_missing_status(observer: ObserverState, now_ns: int, within_ns: int = STATUS_OVERDUE_NS) -> bool:
     """Return whether status messages are subscribed to, and none arrived over the WebSocket for `within_ns`."""
-    if observer.phase is not Phase.LIVE or not observer.topics[Topic.STATUS].requested or observer.opened_ns is None:
+    if (
+        observer.connection.phase is not Phase.LIVE
+        or not observer.traffic.topics[Topic.STATUS].requested
+        or observer.connection.opened_ns is None
+    ):
         return False
     if is_reported_down(observer):
         return False
-    topic = observer.topics[Topic.STATUS]
-    return now_ns - max(observer.opened_ns, topic.last_seen_ns or 0, topic.resumed_ns) > within_ns
+    topic = observer.traffic.topics[Topic.STATUS]
+    return now_ns - max(observer.connection.opened_ns, topic.last_seen_ns or 0, topic.resumed_ns) > within_ns
 
 
 def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:
     """Return why there is no status; `Cause.NONE` if there is one, none is subscribed to, or it may still arrive."""
-    if observer.raft_disabled is not None and observer.phase is Phase.LIVE and not is_reported_down(observer):
+    if (
+        observer.raft_disabled is not None
+        and observer.connection.phase is Phase.LIVE
+        and not is_reported_down(observer)
+    ):
         return Cause.RAFT_NOT_ENABLED
-    has_timed_out = observer.is_stale and observer.report.timed_out is not None
+    has_timed_out = observer.freshness.is_stale and observer.report.timed_out is not None
     if not (has_timed_out or is_missing_status(observer, now_ns, observer.stale_after_ns)):
         return Cause.NONE
     measured = observer.report.measurements
@@ -300,8 +317,8 @@ def missing_status_cause(observer: ObserverState, now_ns: int) -> Cause:
     if has_timed_out:
         return Cause.STATUS_TIMED_OUT
     has_status = (
-        observer.last_status_ns is not None
-        and observer.opened_ns is not None
-        and observer.last_status_ns >= observer.opened_ns
+        observer.freshness.last_status_ns is not None
+        and observer.connection.opened_ns is not None
+        and observer.freshness.last_status_ns >= observer.connection.opened_ns
     )
-    return Cause.STATUS_BY_REST if has_status and not observer.is_stale else Cause.NO_STATUS
+    return Cause.STATUS_BY_REST if has_status and not observer.freshness.is_stale else Cause.NO_STATUS

@@ -37,17 +37,24 @@ def is_counter(metric: Metric) -> bool:
 
 def is_reporting(observer: ObserverState, now_ns: int) -> bool:
     """Return whether a server would report a change, so that the last values that it pushed are the present ones."""
-    if observer.opened_ns is None or observer.report.stopped is not None:
+    if observer.connection.opened_ns is None or observer.report.stopped is not None:
         return False
     # The guide does not promise a status when a connection opens.
-    is_status_due = observer.topics[Topic.STATUS].requested and now_ns - observer.opened_ns > observer.stale_after_ns
-    return not (observer.is_stale and is_status_due)
+    is_status_due = (
+        observer.traffic.topics[Topic.STATUS].requested
+        and now_ns - observer.connection.opened_ns > observer.stale_after_ns
+    )
+    return not (observer.freshness.is_stale and is_status_due)
 
 
 def has_present_metrics(observer: ObserverState, now_ns: int) -> bool:
     """Return whether the last metrics of an observer still say something about the present."""
     metrics = observer.report.metrics
-    if metrics is None or not is_reporting(observer, now_ns) or not observer.topics[Topic.CUSTOM_METRICS].requested:
+    if (
+        metrics is None
+        or not is_reporting(observer, now_ns)
+        or not observer.traffic.topics[Topic.CUSTOM_METRICS].requested
+    ):
         return False
     return observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS
 
@@ -70,7 +77,9 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
     if index is None:
         return replace(after, commit_sample=None)
     is_steady = (
-        previous is not None and previous.observation.epoch == after.epoch and now_ns - previous.at_ns >= _TOGETHER_NS
+        previous is not None
+        and previous.observation.epoch == after.connection.epoch
+        and now_ns - previous.at_ns >= _TOGETHER_NS
     )
     if is_steady and last is not None and index >= last.value and not is_rate_interval(after, now_ns - last.at_ns):
         return after
@@ -79,7 +88,7 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
 
 def _sample(observer: ObserverState, now_ns: int, *, is_reported: bool) -> ObserverState:
     metrics, known = observer.report.metrics, observer.counter_samples
-    if metrics is None or observer.is_catching_up or not has_present_metrics(observer, now_ns):
+    if metrics is None or observer.connection.is_catching_up or not has_present_metrics(observer, now_ns):
         # After a pause, the old value and the next one would make a peak that never was.
         return replace(observer, counter_samples={}) if known else observer
     samples: dict[str, CounterSample] = {}

@@ -65,13 +65,13 @@ def clock_changed(observation: Observation) -> Event | None:
 
 def status_timeout(observer: ObserverState, observation: Observation) -> Event | None:
     """Return an event for a connection that has just become stale, if its status messages are subscribed to."""
-    if not observer.is_stale or observer.node is None or not observer.topics[Topic.STATUS].requested:
+    if not observer.freshness.is_stale or observer.node is None or not observer.traffic.topics[Topic.STATUS].requested:
         return None
     if observer.report.stopped is not None:
         return None
-    if observation.received_ns - observer.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
+    if observation.received_ns - observer.traffic.topics[Topic.STATUS].resumed_ns <= observer.stale_after_ns:
         return None
-    last_ns = observer.last_status_ns or observer.opened_ns or observation.received_ns
+    last_ns = observer.freshness.last_status_ns or observer.connection.opened_ns or observation.received_ns
     body = NodeReach(observer.node, f"no status for {age_text(round(observation.received_ns - last_ns, -9))}", last_ns)
     status = observer.report.status
     return inferred("status_timeout", observer.node, body, observation, None if status is None else status.observation)
@@ -108,11 +108,13 @@ def from_report(
             events += _restart(node, old, new, others, observation)
         if old.uptime is not new.uptime:
             events += _crash(node, old, new, others, observation)
-    if before.is_stale and not after.is_stale and all(twin.is_stale for twin in twins):
-        silent = next((observer for observer in (before, *twins) if observer.is_silent and observer.node == node), None)
+    if before.freshness.is_stale and not after.freshness.is_stale and all(twin.freshness.is_stale for twin in twins):
+        silent = next(
+            (observer for observer in (before, *twins) if observer.freshness.is_silent and observer.node == node), None
+        )
         if silent is not None:
             last = None if silent.report.status is None else silent.report.status.observation
-            body = NodeReach(node, "a status arrived", silent.last_status_ns)
+            body = NodeReach(node, "a status arrived", silent.freshness.last_status_ns)
             events.append(inferred("status_resumed", node, body, observation, last))
     return events
 

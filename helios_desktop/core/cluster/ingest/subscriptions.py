@@ -39,7 +39,9 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
             headline="Status is turned off", detail="Health is unknown until you turn it on.", members=members
         )
     is_waiting = state.now_ns - resumed_ns <= STALE_AFTER_NS and any(
-        observer.phase in RECEIVING and observer.report.stopped is None and (observer.last_status_ns or 0) < resumed_ns
+        observer.connection.phase in RECEIVING
+        and observer.report.stopped is None
+        and (observer.freshness.last_status_ns or 0) < resumed_ns
         for observer in state.observers.values()
     )
     return ClusterHealth(members=members) if is_waiting else None

@@ -67,20 +67,22 @@ def loss(member: MemberHealth, text: str, *, is_probable: bool = False, clue: Cl
 
 def is_closed(observer: ObserverState) -> bool:
     """Return whether the server has closed the connection, or refuses it. The system does so if a process ends."""
-    return observer.is_refused or (observer.phase not in RECEIVING and observer.cause is Cause.SERVER_CLOSED)
+    return observer.is_refused or (
+        observer.connection.phase not in RECEIVING and observer.connection.cause is Cause.SERVER_CLOSED
+    )
 
 
 def is_silent(observer: ObserverState, now_ns: int) -> bool:
     """Return whether a connection to the server is open, on which nothing arrives."""
-    if observer.cause is Cause.NO_RESPONSE:
+    if observer.connection.cause is Cause.NO_RESPONSE:
         return True
     if observer.capabilities.is_own_process:
         return False  # its source tests whether the machine accepts connections
-    if observer.cause in (Cause.SILENT, Cause.TIMEOUT):
+    if observer.connection.cause in (Cause.SILENT, Cause.TIMEOUT):
         return True
-    waited_ns = now_ns - (observer.since_ns or 0)
-    is_waiting = observer.phase is not Phase.BACKOFF and waited_ns > observer.capabilities.contact_timeout_ns
-    return is_waiting and now_ns - (observer.last_ns or 0) > SETTLED_NS
+    waited_ns = now_ns - (observer.connection.since_ns or 0)
+    is_waiting = observer.connection.phase is not Phase.BACKOFF and waited_ns > observer.capabilities.contact_timeout_ns
+    return is_waiting and now_ns - (observer.traffic.last_ns or 0) > SETTLED_NS
 
 
 def with_votes(incident: Incident, state: ClusterState) -> Incident:

@@ -29,7 +29,7 @@ def _has_run_since(facts: Facts, node: str, since_ns: int) -> ObserverState | No
     observer, member = facts.evidence.valid.get(node), facts.members.get(node)
     if observer is None or member is None or member.reachability is not Reachability.REACHABLE:
         return None
-    started, opened_ns = observer.report.started_ns, observer.opened_ns or facts.now_ns
+    started, opened_ns = observer.report.started_ns, observer.connection.opened_ns or facts.now_ns
     if started is None:
         return observer if opened_ns <= since_ns else None
     # An uptime can be in whole seconds.
@@ -59,7 +59,7 @@ def _returned(facts: Facts) -> Iterator[tuple[str, str, int, str]]:
                 continue
             # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
             cause = "partitioned"
-            if (observer.opened_ns or 0) <= incident.since_ns:
+            if (observer.connection.opened_ns or 0) <= incident.since_ns:
                 cause = "slow_network" if observer.capabilities.is_own_process else "frozen"
             yield cause, node, incident.since_ns, f"{node} is back, and its process was not restarted."
 
@@ -89,7 +89,7 @@ def _takeover_cause(
     facts: Facts, observer: ObserverState, old: LeadershipSpan, new: LeadershipSpan
 ) -> tuple[str, str] | None:
     """Return the cause and its evidence; None if the old leader followed at once, as it does in a transfer."""
-    if (observer.steady_ns or 0) > new.since_ns:
+    if (observer.freshness.steady_ns or 0) > new.since_ns:
         return "frozen", f"did not respond when {new.leader} was elected"
     spans = [span for span in facts.state.role_spans.get(old.leader, ())[-10:] if span.since_ns > old.since_ns]
     if old.term is not None and any(span.role in _DEPOSED and span.term == old.term for span in spans):

@@ -57,7 +57,9 @@ class Observer:
         def on_observation(observation: Observation, _events: tuple[Event, ...]) -> None:
             # The first batch has the status of all members, so that none of them seems to be lost.
             observers = upstream.state.observers.values()
-            self._is_ready |= observation.kind is Kind.TICK or not any(observer.is_stale for observer in observers)
+            self._is_ready |= observation.kind is Kind.TICK or not any(
+                observer.freshness.is_stale for observer in observers
+            )
             self._put(observation)
 
         def stop() -> None:

@@ -91,7 +91,7 @@ def test_refused_connection_of_the_only_gateway_leaves_the_leader_unknown() -> N
     events = scene.phase("localhost:8081", Phase.BACKOFF, Cause.REFUSED)
     assert "leader_lost" not in [event.type for event in events]
     assert [span.leader for span in scene.state.leaderships] == ["node1"]
-    assert all(observer.is_stale for observer in scene.state.observers.values())
+    assert all(observer.freshness.is_stale for observer in scene.state.observers.values())
 
 
 def test_leader_of_half_of_the_members_cannot_write() -> None:

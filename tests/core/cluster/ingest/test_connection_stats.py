@@ -35,7 +35,7 @@ def test_malformed_messages_are_counted_and_are_events_with_their_text() -> None
         assert event.type == "malformed"
         assert isinstance(event.body, Malformed)
         assert event.body.raw == text
-    assert (scene.observer("node1").malformed, scene.observer("node1").messages) == (2, 2)
+    assert (scene.observer("node1").traffic.malformed, scene.observer("node1").traffic.messages) == (2, 2)
 
 
 def test_received_type_with_the_name_of_an_inferred_one_is_kept() -> None:
@@ -66,9 +66,9 @@ def test_state_has_the_time_of_the_last_observation() -> None:
 
 def test_confirmed_subscriptions_end_with_the_connection() -> None:
     scene = three_live()
-    assert scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    assert scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
-    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
 
 
 def test_ending_a_gap_keeps_the_others() -> None:
@@ -93,11 +93,11 @@ def test_pong_gives_round_trip_and_clock_offset() -> None:
     scene.now_ns += 4_000_000
     stamp = format_timestamp(scene.now_ns - 2_000_000 + 7_000_000)
     scene.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
-    assert scene.observer("node1").rtt_ns == 4_000_000
-    assert scene.observer("node1").clock_offset_ns == 5_000_000  # half of the round trip can explain the rest
+    assert scene.observer("node1").traffic.rtt_ns == 4_000_000
+    assert scene.observer("node1").traffic.clock_offset_ns == 5_000_000  # half of the round trip can explain the rest
     scene.now_ns += NS  # a pong without a ping
     scene.text("node1", json.dumps({"type": "pong", "timestamp": stamp}))
-    assert scene.observer("node1").rtt_ns == 4_000_000
+    assert scene.observer("node1").traffic.rtt_ns == 4_000_000
 
 
 def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
@@ -107,7 +107,7 @@ def test_pong_does_not_match_a_ping_of_the_last_connection() -> None:
     scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.live("node1")
     scene.frame("node1", "pong", None)
-    assert scene.observer("node1").rtt_ns is None
+    assert scene.observer("node1").traffic.rtt_ns is None
 
 
 def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
@@ -115,7 +115,7 @@ def test_pong_without_a_valid_timestamp_gives_only_the_round_trip() -> None:
     scene.live("node1")
     scene.text("node1", PING_FRAME, Kind.SENT)
     scene.text("node1", '{"type":"pong","timestamp":"noon"}')
-    assert (scene.observer("node1").rtt_ns, scene.observer("node1").clock_offset_ns) == (0, None)
+    assert (scene.observer("node1").traffic.rtt_ns, scene.observer("node1").traffic.clock_offset_ns) == (0, None)
 
 
 def test_message_rate_covers_the_last_ten_seconds() -> None:
@@ -126,55 +126,55 @@ def test_message_rate_covers_the_last_ten_seconds() -> None:
         scene.frame("node1", "custom_metrics", {})
         scene.frame("node1", "custom_metrics", {})
         scene.wait(1)
-        assert scene.observer("node1").rate_hz == 2.0  # from the first second
+        assert scene.observer("node1").traffic.rate_hz == 2.0  # from the first second
     observer = scene.observer("node1")
-    assert observer.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0
-    assert observer.topics[Topic.STATUS].rate_hz == 0.0
+    assert observer.traffic.topics[Topic.CUSTOM_METRICS].rate_hz == 2.0
+    assert observer.traffic.topics[Topic.STATUS].rate_hz == 0.0
     scene.wait(5)
-    assert scene.observer("node1").rate_hz == 1.0
+    assert scene.observer("node1").traffic.rate_hz == 1.0
     scene.wait(6)
     observer = scene.observer("node1")
-    assert (observer.rate_hz, observer.topics[Topic.CUSTOM_METRICS].rate_hz) == (0.0, 0.0)
+    assert (observer.traffic.rate_hz, observer.traffic.topics[Topic.CUSTOM_METRICS].rate_hz) == (0.0, 0.0)
     scene.wait(1)
     assert scene.observer("node1") is observer
     scene.wait(100)
     scene.frame("node1", "custom_metrics", {})
     scene.wait(1)
-    assert scene.observer("node1").rate_hz == 0.1
+    assert scene.observer("node1").traffic.rate_hz == 0.1
 
 
 def test_subscription_is_confirmed_by_messages_or_their_absence() -> None:
     scene = Scene()
     scene.live("node1")
-    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     scene.status("node1")
-    assert scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    assert scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
-    off = scene.observer("node1").topics[Topic.STATUS]
+    off = scene.observer("node1").traffic.topics[Topic.STATUS]
     assert (off.requested, off.is_confirmed, off.requested_ns) == (False, False, scene.now_ns)
     scene.wait(9)
     scene.status("node1")
-    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     scene.wait(9)
-    assert not scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    assert not scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
     scene.wait(1)
-    assert scene.observer("node1").topics[Topic.STATUS].is_confirmed
+    assert scene.observer("node1").traffic.topics[Topic.STATUS].is_confirmed
 
 
 def test_unchanged_subscription_keeps_topics_confirmed() -> None:
     scene = Scene()
     scene.live("node1")
     scene.status("node1")
-    before = scene.observer("node1").topics[Topic.STATUS]
+    before = scene.observer("node1").traffic.topics[Topic.STATUS]
     scene.text("node1", subscribe_frame(ALL_TOPICS), Kind.SENT)
-    assert scene.observer("node1").topics[Topic.STATUS] is before
+    assert scene.observer("node1").traffic.topics[Topic.STATUS] is before
 
 
 def test_unsubscribe_turns_all_topics_off() -> None:
     scene = three_live()
     scene.text("node1", UNSUBSCRIBE_FRAME, Kind.SENT)
     assert {gap.topic for gap in scene.state.off_spans} == set(Topic)
-    assert not any(topic.requested for topic in scene.observer("node1").topics.values())
+    assert not any(topic.requested for topic in scene.observer("node1").traffic.topics.values())
 
 
 def test_disconnecting_begins_a_gap() -> None:
@@ -205,7 +205,7 @@ def test_missing_message_is_a_gap_of_unknown_size() -> None:
     assert gap.body == Gap("node1", "lost", since_ns, scene.now_ns)
     assert (gap.is_derived, gap.timestamp) == (True, "")
     assert scene.state.gaps == (gap.body,)
-    assert scene.observer("node1").lost == 1
+    assert scene.observer("node1").traffic.lost == 1
 
 
 @pytest.mark.parametrize("sent", [PING_FRAME, subscribe_frame(ALL_TOPICS)])
@@ -215,7 +215,7 @@ def test_missing_message_is_detected_after_a_sent_message(sent: str) -> None:
     scene.frame("node1", "custom_metrics", {}, boot="a", seq=5, prev=0)
     scene.text("node1", sent, Kind.SENT)
     scene.frame("node1", "custom_metrics", {}, boot="a", seq=9, prev=7)
-    assert scene.observer("node1").lost == 1
+    assert scene.observer("node1").traffic.lost == 1
 
 
 def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
@@ -226,7 +226,7 @@ def test_gateway_restart_and_reconnect_are_not_lost_messages() -> None:
     scene.phase("node1", Phase.BACKOFF, Cause.SERVER_CLOSED)
     scene.live("node1")
     scene.frame("node1", "custom_metrics", {}, boot="b", seq=90, prev=80)
-    assert scene.observer("node1").lost == 0
+    assert scene.observer("node1").traffic.lost == 0
     assert [gap.cause for gap in scene.state.gaps] == ["disconnected"]
 
 
@@ -269,14 +269,22 @@ def test_connection_state_keeps_its_login_path() -> None:
         (event,) = scene.see(connection_observation("node1", 1, scene.now_ns, change))
         assert event.body == ConnectionEvent(change.phase, change.cause, "no", change.attempt, change.retry_at_ns)
         reported = scene.observer("node1")
-        assert (reported.phase, reported.cause, reported.detail, reported.attempt) == (
+        assert (
+            reported.connection.phase,
+            reported.connection.cause,
+            reported.connection.detail,
+            reported.connection.attempt,
+        ) == (
             Phase.BACKOFF,
             Cause.REFUSED,
             "no",
             change.attempt,
         )
-        assert (reported.retry_at_ns, reported.token_expires_at_ns) == (change.retry_at_ns, change.token_expires_at_ns)
-        assert (reported.login_path, reported.since_ns) == ("/login", since_ns)
+        assert (reported.connection.retry_at_ns, reported.connection.token_expires_at_ns) == (
+            change.retry_at_ns,
+            change.token_expires_at_ns,
+        )
+        assert (reported.connection.login_path, reported.connection.since_ns) == ("/login", since_ns)
         scene.now_ns += NS
 
 
@@ -316,7 +324,7 @@ def test_two_missing_statuses_are_a_status_timeout() -> None:
     assert (silent.type, silent.node, silent.timestamp) == ("status_timeout", "node2", "")
     assert silent.body == NodeReach("node2", "no status for 12\xa0s", since_ns)
     assert [reported.kind for reported in silent.evidence] == [Kind.FRAME, Kind.TICK]
-    assert scene.observer("node2").is_stale
+    assert scene.observer("node2").freshness.is_stale
     assert scene.node("node2").is_stale
     assert not scene.node("node1").is_stale
     assert scene.wait(5) == ()
@@ -331,14 +339,14 @@ def test_no_status_timeout_without_a_subscription() -> None:
     for node in ("node1", "node2", "node3"):
         scene.text(node, subscribe_frame(ALL_TOPICS - {Topic.STATUS}), Kind.SENT)
     assert scene.wait(20) == ()
-    assert scene.observer("node2").is_stale
+    assert scene.observer("node2").freshness.is_stale
 
 
 def test_token_refresh_is_not_an_event() -> None:
     scene = three_live()
     text = '{"phase":"live","token_expires_at_ns":5}'
     assert scene.text("node1", text, Kind.CONNECTION) == ()
-    assert scene.observer("node1").token_expires_at_ns == 5
+    assert scene.observer("node1").connection.token_expires_at_ns == 5
 
 
 def test_invalid_connection_change_is_ignored() -> None:
@@ -349,4 +357,4 @@ def test_invalid_connection_change_is_ignored() -> None:
         assert scene.text("node1", "{", kind, "GET /nowhere") == ()
         assert scene.state.now_ns == scene.now_ns
     assert scene.observer("node1").report is before.observers["node1"].report
-    assert scene.observer("node1").phase is Phase.LIVE
+    assert scene.observer("node1").connection.phase is Phase.LIVE

@@ -57,7 +57,7 @@ def test_resumed_connection_has_a_gap_without_lost_messages() -> None:
     assert summary(gap) == "no connection for 4.0\xa0s, no messages missed"
     assert scene.state.gaps == (gap.body,)
     assert types(send(scene, 7, 6)) == ["custom_metrics"]
-    assert scene.observer("node1").lost == 0
+    assert scene.observer("node1").traffic.lost == 0
 
 
 @pytest.mark.parametrize(("boot", "seq", "prev"), [("a", 90, 0), ("a", 90, 4), ("a", 90, 6), ("b", 6, 5), ("b", 1, 0)])
@@ -67,7 +67,7 @@ def test_connection_without_resume_leaves_the_gap_size_unknown(boot: str, seq: i
     scene.live("node1")
     assert types(send(scene, seq, prev, boot)) == ["custom_metrics", "gap"]
     assert scene.state.gaps == (Gap("node1", "disconnected", since_ns, scene.now_ns),)
-    assert scene.observer("node1").lost == 0
+    assert scene.observer("node1").traffic.lost == 0
 
 
 def test_gap_ends_without_a_count_if_a_go_gateway_replaces_ours() -> None:
@@ -153,7 +153,7 @@ def test_late_message_does_not_confirm_a_topic_that_is_off() -> None:
     scene.live("node1")
     send(scene, 6, 5)
     scene.text("node1", subscribe_frame(ALL_TOPICS - {Topic.CUSTOM_METRICS}), Kind.SENT)
-    topic = scene.observer("node1").topics[Topic.CUSTOM_METRICS]
+    topic = scene.observer("node1").traffic.topics[Topic.CUSTOM_METRICS]
     assert (topic.requested, topic.is_confirmed, topic.count) == (False, False, 1)
     assert scene.state.off_spans == (Gap("", "topic_off", off_ns, topic=Topic.CUSTOM_METRICS),)
     assert scene.state.gaps[0].lost == 0
@@ -170,7 +170,7 @@ def test_dropped_messages_are_a_gap_with_their_number() -> None:
     error, gap = scene.frame("node1", "error", reported, boot="a", seq=30, prev=28)
     assert error.type == "error"
     assert gap.body == Gap("node1", "lost", since_ns, scene.now_ns, lost=17)
-    assert scene.observer("node1").lost == 1
+    assert scene.observer("node1").traffic.lost == 1
     assert types(send(scene, 31, 30)) == ["custom_metrics"]
 
 
@@ -218,11 +218,11 @@ def test_replayed_status_is_no_evidence_for_the_present() -> None:
     scene.live("node1")
     scene.text("node1", PING_FRAME, Kind.SENT)
     numbered_status(scene, "node1", 8, 5)
-    assert scene.observer("node1").is_catching_up
+    assert scene.observer("node1").connection.is_catching_up
     assert "node1" not in Evidence(scene.state).valid
     numbered_status(scene, "node1", 12, 8)
     scene.frame("node1", "pong", None, boot="a", seq=13, prev=12)
-    assert not scene.observer("node1").is_catching_up
+    assert not scene.observer("node1").connection.is_catching_up
     assert "node1" in Evidence(scene.state).valid
 
 

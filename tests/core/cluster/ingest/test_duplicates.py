@@ -201,7 +201,7 @@ def test_undecodable_metric_is_neither_removed_nor_added() -> None:
     for b in (UNREADABLE, COUNTER, UNREADABLE, COUNTER, UNREADABLE):
         scene.real_status("node1", "Leader", 5, custom_metrics=table(a=COUNTER, b=b))
     now = scene.observer("node1")
-    assert now.counters.partly_parsed == 3
+    assert now.traffic.counters.partly_parsed == 3
     assert now.report.metrics is not None
     assert list(now.report.metrics.value.metrics) == ["a", "b"]
     assert of_type(scene, "custom_metrics") == []

@@ -65,7 +65,7 @@ def test_no_status_timeout_if_another_gateway_reports_the_node() -> None:
     for _beat in range(4):
         scene.wait(5)
         scene.real_status("gw2", node="node1", **BEFORE)
-    assert scene.observer("gw1").is_stale
+    assert scene.observer("gw1").freshness.is_stale
     assert "status_timeout" not in types(scene.events)
     scene.wait(12)
     assert types(scene.events).count("status_timeout") == 1

@@ -110,7 +110,7 @@ def test_report_of_any_source_is_limited() -> None:
 def test_status_with_too_many_alarms_is_malformed() -> None:
     cluster = PolledCluster(1)
     cluster.run(1, errors=["alarm:NOSPACE"] * (MAX_ALARMS + 1))
-    assert (cluster.report("a:1").status, cluster.state.observers["a:1"].malformed) == (None, 1)
+    assert (cluster.report("a:1").status, cluster.state.observers["a:1"].traffic.malformed) == (None, 1)
 
 
 def test_observers_of_removed_members_do_not_pile_up() -> None:

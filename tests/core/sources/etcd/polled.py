@@ -66,7 +66,7 @@ class PolledCluster:
     def respond(self, address: str, source: str, body: object) -> None:
         """Receive a response: a text, or what is encoded as JSON."""
         text = body if isinstance(body, str) else msgspec.json.encode(body).decode()
-        epoch = self.state.observers[address].epoch
+        epoch = self.state.observers[address].connection.epoch
         self.see(Observation(address, epoch, self.state.now_ns, Kind.REST, text, source, 200))
 
     def run(self, seconds: int, **status: object) -> None:

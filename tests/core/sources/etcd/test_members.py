@@ -72,7 +72,7 @@ async def test_member_that_is_down_at_first_is_named_and_later_watched_at_its_ne
         monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
 
         def phases() -> dict[str, Phase]:
-            return {one.name: one.phase for one in monitor.state.observers.values() if one.node == "n2"}
+            return {one.name: one.connection.phase for one in monitor.state.observers.values() if one.node == "n2"}
 
         async with in_background(monitor.run(), "monitor"):
             await until(lambda: phases() == {"127.0.0.1:1": Phase.BACKOFF})

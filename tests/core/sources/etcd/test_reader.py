@@ -131,4 +131,4 @@ def test_invalid_responses_change_nothing(source: str, text: str) -> None:
     before = cluster.report("a:1")
     cluster.respond("a:1", source, text)
     assert cluster.report("a:1") is before
-    assert cluster.state.observers["a:1"].malformed == 1
+    assert cluster.state.observers["a:1"].traffic.malformed == 1

@@ -47,4 +47,4 @@ def test_impossible_metrics_are_ignored(value: object) -> None:
     cluster = PolledCluster()
     cluster.respond("a", METRICS, {"took_ms": 1, "values": {"etcd_mvcc_db_total_size_in_bytes": value}})
     cluster.run(2)
-    assert (cluster.state.health.level, cluster.state.observers["a:1"].malformed) == (Health.HEALTHY, 1)
+    assert (cluster.state.health.level, cluster.state.observers["a:1"].traffic.malformed) == (Health.HEALTHY, 1)

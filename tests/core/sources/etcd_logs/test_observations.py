@@ -209,7 +209,7 @@ def test_no_sentence_is_about_a_monitor(cause: str) -> None:
 def test_damaged_observation_is_counted_and_ignored(conclusion: str) -> None:
     damaged = Observation("a", 1, at(31 * DAY_S), Kind.LOG, f'{{"conclusion":{conclusion}}}')
     state, _events = fold(folded(history())[0], damaged)
-    assert (state.observers["a"].malformed, state.health.leader, state.health.findings) == (1, "a", ())
+    assert (state.observers["a"].traffic.malformed, state.health.leader, state.health.findings) == (1, "a", ())
 
 
 def test_how_a_process_ended_is_said_only_of_that_member() -> None:

@@ -28,7 +28,7 @@ def one_live() -> Scene:
 
 
 def ledger(scene: Scene, observer: str = "node1") -> MessageCounters:
-    return scene.observer(observer).counters
+    return scene.observer(observer).traffic.counters
 
 
 def test_stale_status_is_an_event_but_not_applied() -> None:
@@ -57,7 +57,7 @@ def test_status_without_uptime_is_applied_after_the_clock_was_set_back() -> None
     for beat in range(3):
         scene.wait(5)
         scene.frame("node1", "status", reported | {"commit_index": 110 + beat}, timestamp=stamp(30 + 5 * beat))
-    assert (scene.commit_index, scene.observer("node1").is_stale) == (112, False)
+    assert (scene.commit_index, scene.observer("node1").freshness.is_stale) == (112, False)
 
 
 def test_server_clock_can_differ_after_a_reconnect() -> None:
@@ -323,7 +323,7 @@ def ping(scene: Scene, ahead_ns: int, rtt_ns: int, digits: int = 9) -> None:
 def test_clock_offset_is_only_what_the_round_trip_cannot_explain(ahead_s: int, digits: int, shown_s: int) -> None:
     scene = one_live()
     ping(scene, ahead_s * NS, 4 * NS, digits)
-    assert scene.observer("node1").clock_offset_ns == shown_s * NS
+    assert scene.observer("node1").traffic.clock_offset_ns == shown_s * NS
 
 
 @pytest.mark.parametrize(("delay_s", "age_s"), [(0, 1), (6, 7), (3_600, 30), (-3_600, 0)])

@@ -228,7 +228,7 @@ async def test_simulated_gateway_resends_missed_messages(ours: Gateway) -> None:
     assert [(gap.cause, gap.lost) for gap in state.gaps] == [("disconnected", 0)]
     types = [event.type for event in events if event.type in {"custom_metrics", "gap"}]
     assert types == ["custom_metrics", "gap", "custom_metrics"]
-    assert (state.observers["node1"].lost, ours.metrics.resumed) == (0, {"whole": 1})
+    assert (state.observers["node1"].traffic.lost, ours.metrics.resumed) == (0, {"whole": 1})
 
 
 @pytest.mark.slow
@@ -272,7 +272,7 @@ async def test_resume_respects_disabled_topics(ours: Gateway) -> None:
         await watcher.until(lambda: has(watcher, "pong", 2))
         assert has(watcher, "custom_metrics")
     state, _ = folded(watcher)
-    assert not state.observers["node1"].topics[Topic.CUSTOM_METRICS].requested
+    assert not state.observers["node1"].traffic.topics[Topic.CUSTOM_METRICS].requested
     assert all(gap.topic is None for gap in state.gaps)  # what is turned off is not lost
 
 
@@ -321,7 +321,7 @@ async def test_dropped_messages_are_a_gap_with_their_number(ours: Gateway) -> No
     lost = published - came
     assert lost > 0
     assert [(gap.cause, gap.lost) for gap in state.gaps] == [("lost", lost)]
-    assert state.observers["node1"].lost == 1
+    assert state.observers["node1"].traffic.lost == 1
 
 
 @pytest.mark.parametrize(

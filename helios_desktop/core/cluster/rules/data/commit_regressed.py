@@ -13,7 +13,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for node, observer in facts.evidence.valid.items():
         report = observer.report
         # Before this connection, it may have been another process.
-        statuses = [status for status in report.statuses if status.at_ns >= (observer.opened_ns or 0)]
+        statuses = [status for status in report.statuses if status.at_ns >= (observer.connection.opened_ns or 0)]
         indices = [status.commit_index for status in statuses if status.commit_index is not None]
         incident = facts.incident(node, "commit_regressed")
         highest = max(0, 0 if incident is None else int(incident.value or 0), *indices)

@@ -14,7 +14,9 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if (incident := facts.incident(cause="duplicate_id")) is not None:
         # Both can be followers for a while, which looks like one member with two addresses.
         claims = Counter(
-            observer.node for observer in facts.state.observers.values() if observer.phase not in NOT_CONNECTED
+            observer.node
+            for observer in facts.state.observers.values()
+            if observer.connection.phase not in NOT_CONNECTED
         )
         nodes.update(node for node in incident.nodes if claims[node] > 1)
     if nodes:

@@ -27,8 +27,8 @@ def _running_since_ns(facts: Facts, node: str) -> int:
     """Return a time since which the process has certainly run. Without its uptime, that is the time of connecting."""
     observer = facts.evidence.valid[node]
     started = observer.report.started_ns
-    is_current = started is not None and started.at_ns >= (observer.opened_ns or 0)
-    return started.value if started and is_current else observer.opened_ns or facts.now_ns
+    is_current = started is not None and started.at_ns >= (observer.connection.opened_ns or 0)
+    return started.value if started and is_current else observer.connection.opened_ns or facts.now_ns
 
 
 def _find(facts: Facts) -> Iterator[Finding]:

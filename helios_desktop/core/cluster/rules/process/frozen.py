@@ -19,7 +19,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 member,
                 f"{member.id} does not refuse connections, but does not respond.",
                 is_probable=True,
-                clue=Clue(kind="frozen", message=observer.changed if observer.cause else None),
+                clue=Clue(kind="frozen", message=observer.connection.changed if observer.connection.cause else None),
             )
     yield from in_hindsight(facts, "frozen")
 

@@ -50,7 +50,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 member,
                 f"{node} refuses connections.",
                 is_probable=True,
-                clue=Clue(kind="stopped", message=observer.changed),
+                clue=Clue(kind="stopped", message=observer.connection.changed),
             )
         elif _has_no_status(observer):
             yield loss(
@@ -75,13 +75,15 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _is_retrying(facts: Facts, node: str, observer: ObserverState) -> bool:
     """Return whether the next attempt to connect is under way, so that the last result still counts."""
-    is_connecting = observer.phase not in {*RECEIVING, Phase.BACKOFF} and not is_silent(observer, facts.now_ns)
+    is_connecting = observer.connection.phase not in {*RECEIVING, Phase.BACKOFF} and not is_silent(
+        observer, facts.now_ns
+    )
     return is_connecting and facts.incident(node, "stopped") is not None
 
 
 def _has_no_status(observer: ObserverState) -> bool:
-    is_separate = observer.phase in RECEIVING and not observer.capabilities.is_own_process
-    return is_separate and (observer.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
+    is_separate = observer.connection.phase in RECEIVING and not observer.capabilities.is_own_process
+    return is_separate and (observer.traffic.last_ns or 0) - observer.report.reported_ns > SETTLED_NS
 
 
 _START: Final = Step("Start {nodes}.")

@@ -19,9 +19,13 @@ def _find(facts: Facts) -> Iterator[Finding]:
     # Without a leader, no member can finish its start.
     for member in lost_members(facts) if facts.leadership.exists else ():
         observer = facts.evidence.observers.get(member.id)
-        if observer is None or observer.changed is None or observer.cause is not Cause.NO_RESPONSE:
+        if (
+            observer is None
+            or observer.connection.changed is None
+            or observer.connection.cause is not Cause.NO_RESPONSE
+        ):
             continue
-        stop, silent_ns = facts.incident(member.id, "stopped"), observer.changed.received_ns
+        stop, silent_ns = facts.incident(member.id, "stopped"), observer.connection.changed.received_ns
         # After a long stop, a slow start is only its end.
         is_late = (
             stop is not None
@@ -30,7 +34,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         )
         if is_late or facts.incident(member.id, "not_ready"):
             text = f"{member.id} no longer refuses connections, but does not respond."
-            yield loss(member, text, is_probable=True, clue=Clue(kind="not_ready", message=observer.changed))
+            yield loss(member, text, is_probable=True, clue=Clue(kind="not_ready", message=observer.connection.changed))
 
 
 RULE = Rule(

@@ -246,7 +246,7 @@ async def test_member_that_is_back_does_not_repeat_a_refused_login(laptop: Lapto
         monitor = Monitor(ClusterConfig("", (address,), Credentials()), now_ns=make_clock(), rng=random.Random(1))
 
         def has_phase(phase: Phase) -> bool:
-            return any((one.node, one.phase) == ("n1", phase) for one in monitor.state.observers.values())
+            return any((one.node, one.connection.phase) == ("n1", phase) for one in monitor.state.observers.values())
 
         async with in_background(monitor.run(), "monitor"):
             await until(lambda: has_phase(Phase.LIVE))
