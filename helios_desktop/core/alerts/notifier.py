@@ -206,7 +206,7 @@ class Notifier:
         }
 
     def _undelivered(self, channel: AlertChannel) -> dict[str, Notification]:
-        due = {key: one for key, entry in self._entries.items() if (one := entry.due(channel))}
+        due = {key: notification for key, entry in self._entries.items() if (notification := entry.due(channel))}
         settings = self._settings()
         return due if due and channel in channels_of(settings) and not settings.is_quiet(self._now()) else {}
 

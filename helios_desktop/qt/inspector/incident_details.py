@@ -1,7 +1,6 @@
 """Explains an incident, open or over: why, what it meant for writes, its timeline, the evidence, and what to do."""
 
 import asyncio
-import re
 from collections.abc import Iterator, Sequence
 from functools import partial
 from pathlib import Path
@@ -70,7 +69,7 @@ class IncidentDetails(DetailsPage):
             return self._present()
         short = view.names.shorten
         is_open = not view.is_past_incident and story.incident.until_ns is None
-        self.title = short(_without_repeats(story.why, view.health.detail if is_open else "") or story.title)
+        self.title = short(story.why or story.title)
         # The headline is about the present, and only about what matters most.
         is_named = view.is_past_incident or (is_open and story.title == view.health.headline)
         marks = [
@@ -191,12 +190,6 @@ class IncidentDetails(DetailsPage):
     async def _load(self, path: Path, span_ns: tuple[int, int]) -> None:
         self._during = await in_thread(partial(_read_state, path, *span_ns))
         self.redraw()
-
-
-def _without_repeats(text: str, said: str) -> str:
-    """Return the first sentence of a text, and the others unless `said` has their first words."""
-    first, *others = re.split(r"(?<=\.) ", text)
-    return " ".join([first, *(sentence for sentence in others if " ".join(sentence.split()[:3]) not in said)])
 
 
 def _has_failed_link(state: ClusterState) -> bool:

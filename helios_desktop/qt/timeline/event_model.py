@@ -26,10 +26,9 @@ from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.wording.event_text import happened_text, origin_text, severity_name
 
-_ROLE_CHANGE: Final = re.compile(r"\w+ → (\w+)(.*)")
 _CONTENT: Final = attrgetter("type", "node", "observer", "summary")
 """Consecutive events are repeats if these fields are equal."""
-_BREAK: Final = re.compile(r"[,:;](?= )| (?=after |from |to its )")
+_BREAK: Final = re.compile(r"[,:;](?= )")
 
 
 class TimelineModel(QAbstractListModel):
@@ -287,18 +286,11 @@ class TimelineModel(QAbstractListModel):
 
 
 def sentence_of(event: JournalRow, titles: Mapping[str, str]) -> tuple[str, str]:
-    """Return what happened and its details: `node2 became leader,` and `term 8`."""
+    """Return what happened and its details: the summary up to its first punctuation mark, and the rest."""
     # What was inferred without a node concerns the cluster, whichever gateway's message showed it.
     source = "" if event.is_derived else titles.get(event.observer, event.observer)
     text, subject = event.summary, event.node or source
-    change = _ROLE_CHANGE.match(text)
-    if event.type == "leader_change":
-        text = f"{event.node} became leader" + text[text.find(",") :] if "," in text else text
-    elif event.type == "state_change" and change is not None:
-        # The event `leader_change` says who became leader.
-        action = "won the election" if change[1] == "Leader" else f"became {change[1].lower()}"
-        text = f"{subject} {action}{change[2]}"
-    elif subject and subject not in text:
+    if subject and subject not in text:
         text = f"{subject}: {text}"
     elif not subject:
         text = text[:1].upper() + text[1:]
@@ -311,8 +303,6 @@ def symbol_of(event: JournalRow, theme: Theme, *, is_current: bool) -> tuple[str
     quiet = theme.text_tertiary
     if event.type == "leader_change":
         return "star", theme.accent if is_current else quiet
-    if event.type == "state_change" and "→ Candidate" in event.summary:
-        return "triangle", theme.warning if is_current else quiet
     match event.severity:
         case Severity.CRITICAL:
             return "cross", theme.critical if is_current else quiet
