@@ -2,12 +2,12 @@
 
 from typing import Final
 
-from tests.tools.lab import faults, limit_faults, load_faults, more_faults, start_faults
+from tests.tools.lab import alert_faults, faults, limit_faults, load_faults, more_faults, start_faults
 from tests.tools.lab.declaration import Fault
 
 FAULTS: Final = {
-    one.name: one
-    for module in (faults, limit_faults, load_faults, more_faults, start_faults)
-    for one in vars(module).values()
-    if isinstance(one, Fault)
+    fault.name: fault
+    for module in (alert_faults, faults, limit_faults, load_faults, more_faults, start_faults)
+    for fault in vars(module).values()
+    if isinstance(fault, Fault)
 }

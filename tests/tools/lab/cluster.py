@@ -134,7 +134,9 @@ class Member:
 
     def start(self, *flags: str, state: str = "existing") -> None:
         """Start its process."""
+        disk = [sys.executable, "-IS", str(Path(__file__).with_name("disk.py")), f"{self.mount}.delay"]
         command = [
+            *(disk if self.lab.has_cloud_disks else ()),
             *self.lab.wrapper,
             self.program,
             f"--name={self.name}",
@@ -155,6 +157,10 @@ class Member:
                 command += [f"--{prefix}cert-file={PKI}/{name}.crt", f"--{prefix}key-file={PKI}/{name}.key"]
                 command += [f"--{prefix}trusted-ca-file={PKI}/ca.crt", f"--{prefix}client-cert-auth"]
         self.process = self.lab.spawn(self.name, command, f"{self.name}.log")
+
+    def delay_disk(self, delay_s: float | None) -> None:
+        """Set how long each fsync of its cloud disk takes; None for the usual time."""
+        Path(f"{self.mount}.delay").write_text(str(delay_s or ""))
 
     async def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
         """End its process, and wait for that."""
@@ -198,6 +204,7 @@ class Lab:
         self.flags: Sequence[str] = ()
         self.threads = 1
         self.has_ext4 = False
+        self.has_cloud_disks = False
         self.has_tls = layout is not None
         self.is_grpc_only = layout is not None and layout.is_grpc_only
         self.certificates_expire: datetime | None = None
@@ -212,7 +219,7 @@ class Lab:
 
         self._tasks: list[asyncio.Task[object]] = []
         self._processes: list[subprocess.Popen[bytes]] = []
-        self._recorders: list[subprocess.Popen[bytes]] = []
+        self.recorders: list[subprocess.Popen[bytes]] = []
         add_bridge()
         add_host(MONITOR)
         PKI.mkdir()
@@ -330,8 +337,8 @@ class Lab:
             host, command = MONITOR, [*command, f"etcd://{member.ip}:2379"]
             if self.has_tls:
                 command += [f"--cacert={PKI}/ca.crt", f"--cert={PKI}/client.crt", f"--key={PKI}/client.key"]
-        self._recorders.append(self.spawn(host, command, f"{name}.log"))
-        return self._recorders[-1]
+        self.recorders.append(self.spawn(host, command, f"{name}.log"))
+        return self.recorders[-1]
 
     def _start_prometheus(self) -> None:
         job = {"job_name": "etcd", "static_configs": [{"targets": [f"{one.ip}:2381" for one in self.members]}]}
@@ -357,9 +364,9 @@ class Lab:
         for task in self._tasks:
             task.cancel()
         results = await asyncio.gather(*self._tasks, return_exceptions=True)
-        for recorder in self._recorders:
+        for recorder in self.recorders:
             recorder.terminate()
-        for recorder in self._recorders:
+        for recorder in self.recorders:
             await asyncio.to_thread(recorder.wait, 60)
         for process in self._processes:
             process.kill()
@@ -392,20 +399,22 @@ class Lab:
         """Write a key, and return the response like `call`."""
         return await self.call(member, "kv/put", {"key": b64(key), "value": b64(value)}, timeout_s)
 
-    async def _probe(self, period_s: float) -> None:
-        async def write(member: Member) -> None:
-            began = time.time()
-            error = "no response before the end"
-            try:
-                error = (await self.put(member, f"probe/{member}")).get("message", "")
-            finally:
-                self.note("write", began=began, node=member.name, error=error)
+    async def probe(self, member: Member, timeout_s: float = PROBE_TIMEOUT_S) -> bool:
+        """Make a write that becomes part of the truth, and return whether it succeeded."""
+        began = time.time()
+        error = "no response before the end"
+        try:
+            error = (await self.put(member, f"probe/{member}", timeout_s=timeout_s)).get("message", "")
+        finally:
+            self.note("write", began=began, node=member.name, error=error)
+        return not error
 
+    async def _probe(self, period_s: float) -> None:
         async with asyncio.TaskGroup() as group:
             while True:
                 for member in self.members:
                     if member.is_probed:
-                        group.create_task(write(member))
+                        group.create_task(self.probe(member))
                 await asyncio.sleep(period_s)
 
     async def load(

@@ -2,7 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, Literal
 
 from tests.tools.lab.cluster import Lab
 
@@ -20,6 +20,8 @@ class Expected:
     is_planned:   it is maintenance: never critical
     incidents:    the number of separate events, and so the most incidents
     within_s:     the target for naming member and cause; None if there is none
+    alert:        `warning` or `critical`: at least that is sent. `none`: nothing is. `allowed`: no demand.
+                  By default it follows from `level`
     """
 
     causes: tuple[str, ...] = ()
@@ -29,6 +31,7 @@ class Expected:
     is_planned: bool = False
     incidents: int = 1
     within_s: float | None = 8
+    alert: Literal["none", "allowed", "warning", "critical"] | None = None
 
 
 @dataclass(frozen=True)

@@ -120,7 +120,7 @@ def truth_of(rows: list[dict[str, Any]], logs: dict[str, list[dict[str, Any]]]) 
         fault=of_kind("fault")[0][1]["name"],
         zero_ns=round(zero * 1e9),
         end=of_kind("end")[0][0],
-        period_s=of_kind("probe")[0][1]["period_s"],
+        period_s=of_kind("probe")[-1][1]["period_s"],
         marks=tuple(
             Mark(at, row["text"], row["phase"], tuple(row["blamed"]), tuple(row["involved"]))
             for at, row in of_kind("mark")
