@@ -31,6 +31,8 @@ def _module(name: str, *arguments: str) -> tuple[str, ...]:
 TOOLS: Final = {
     "lab": Tool("Judge the monitor on real etcd under faults. As root; 15 min.", _module("tests.tools.lab"), True),
     "simulate-faults": Tool("Judge the monitor on simulated random faults.", _module("tests.tools.truth"), True),
+    "sequences": Tool("Judge incidents and alerts after several faults.", _module("tests.tools.sequences"), True),
+    "histories": Tool("Write the incidents and alerts of the kept recordings.", _module("tests.tools.histories")),
     "ssh-shell": Tool(
         "Open a shell that reaches etcd nodes over SSH. As root.", _module("tests.tools.lab.laptop"), True
     ),

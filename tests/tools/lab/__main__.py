@@ -10,7 +10,7 @@ from pathlib import Path
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.cluster import FAULT_S, find_program, has_prometheus
 from tests.tools.lab.machines import LAYOUTS
-from tests.tools.lab.replay import SUFFIX, keep, read_run, replay
+from tests.tools.lab.replay import SUFFIX, keep, read_run
 from tests.tools.lab.run import require_programs, run_isolated
 from tests.tools.lab.slowed import slowdown_of
 from tests.tools.lab.table import course, result_of, table, with_logs
@@ -71,10 +71,7 @@ def main() -> int:
         if arguments.keep:
             kept = keep(run)
             print(f"{kept.name}: {kept.stat().st_size / 1000:.0f} kB", file=sys.stderr)
-        rows, late_rows = (replay(observations, run.truth.zero_ns) for observations in (run.product, run.late))
-        results.append(
-            result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows, slowdown_of(run.product))
-        )
+        results.append(result_of(run, FAULTS[run.truth.fault].expected, slowdown_of(run.product)))
         if path.is_dir():
             results[-1] = with_logs(results[-1], path)
         if arguments.course:

@@ -21,7 +21,8 @@ class Expected:
     incidents:    the number of separate events, and so the most incidents
     within_s:     the target for naming member and cause; None if there is none
     alert:        `warning` or `critical`: at least that is sent. `none`: nothing is. `allowed`: no demand.
-                  By default it follows from `level`
+                  `no_data`: only that the monitor gets no data is sent. By default it follows from `level`
+    lost_members: how many members are lost in other steps of the run. The final incidents must have them, too
     """
 
     causes: tuple[str, ...] = ()
@@ -31,7 +32,14 @@ class Expected:
     is_planned: bool = False
     incidents: int = 1
     within_s: float | None = 8
-    alert: Literal["none", "allowed", "warning", "critical"] | None = None
+    alert: Literal["none", "allowed", "no_data", "warning", "critical"] | None = None
+    lost_members: int = 0
+
+    @property
+    def due_alert(self) -> str:
+        """`alert`, or its default."""
+        by_level = {None: "allowed", "healthy": "none", "degraded": "warning", "critical": "critical"}
+        return self.alert or by_level[self.level]
 
 
 @dataclass(frozen=True)

@@ -48,7 +48,7 @@ def _run(setting: Path, command: list[str]) -> None:
         sys.exit("seccomp has no notifications here")
     parent = os.getpid()
     if os.fork():  # the command keeps the process id, so that signals reach it
-        os.execvp(command[0], command)
+        os.execvp(command[0], command)  # noqa: S606 - it is the purpose
     while os.getppid() == parent:
         if select.select([listener], [], [], 1)[0]:
             with contextlib.suppress(OSError):

@@ -19,6 +19,7 @@ from tests.tools.lab.declaration import Expected, fault
 from tests.tools.lab.network import MONITOR, PRIVATE, address_of, cut, firewall, shell
 
 HEALTHY: Final = Expected(level="healthy", incidents=0)
+HIDDEN: Final = Expected(level="healthy", incidents=0, alert="no_data")
 GONE: Final = ("stopped", "unreachable")
 EXT4: Final = ("mkfs.ext4", "fsfreeze")
 
@@ -40,7 +41,9 @@ async def calm(lab: Lab) -> None:
     await sleep(60)
 
 
-ROLLING: Final = Expected(("stopped",), side_effects=GONE, level=None, is_planned=True, incidents=3, within_s=None)
+ROLLING: Final = Expected(
+    ("stopped",), side_effects=GONE, level=None, is_planned=True, incidents=3, within_s=None, lost_members=3
+)
 
 
 async def _roll(lab: Lab, pause_s: float) -> None:
@@ -180,7 +183,7 @@ async def crash_loop(lab: Lab) -> None:
     await lab.repaired("it stays up")
 
 
-@fault(Expected(("starved",), ("frozen",), ("flapping",), within_s=20))
+@fault(Expected(("starved",), ("frozen",), ("flapping",), within_s=20, alert="none"))
 async def cpu_starved_leader(lab: Lab) -> None:
     await lab.build()
     leader, follower, _ = await lab.watch()
@@ -217,7 +220,7 @@ async def leader_cut_from_one(lab: Lab) -> None:
     await lab.hold_and_heal(bridge)
 
 
-@fault(Expected(("broken_link",), side_effects=("partitioned", *GONE), incidents=2))
+@fault(Expected(("broken_link",), side_effects=("partitioned", *GONE), incidents=2, alert="critical", lost_members=1))
 async def followers_cut(lab: Lab) -> None:
     await lab.build()
     leader, one, other = await lab.watch()
@@ -238,7 +241,7 @@ async def split_two_three(lab: Lab) -> None:
     await lab.hold_and_heal(second)
 
 
-@fault(HEALTHY)
+@fault(HIDDEN)
 async def monitor_sees_one_follower(lab: Lab) -> None:
     await lab.build()
     leader, other, seen = await lab.watch()
@@ -256,7 +259,7 @@ async def monitor_with_minority(lab: Lab) -> None:
     await lab.hold_and_heal(second)
 
 
-@fault(HEALTHY)
+@fault(HIDDEN)
 async def monitor_rejected_by_followers(lab: Lab) -> None:
     await lab.build()
     leader, *followers = await lab.watch()
@@ -266,7 +269,15 @@ async def monitor_rejected_by_followers(lab: Lab) -> None:
     await lab.hold_and_heal(leader)
 
 
-@fault(Expected(("blocked_messages",), ("broken_link", "slow_network"), ("flapping", "partitioned"), within_s=20))
+@fault(
+    Expected(
+        ("blocked_messages",),
+        ("broken_link", "slow_network"),
+        ("flapping", "partitioned"),
+        within_s=20,
+        alert="allowed",
+    )
+)
 async def packet_loss(lab: Lab) -> None:
     await lab.build()
     leader, *_ = await lab.watch()
@@ -381,7 +392,7 @@ async def _overload(lab: Lab, member: Member, clients: int) -> None:
     await sleep(AFTER_S)
 
 
-@fault(Expected(("overload",)))
+@fault(Expected(("overload",), alert="allowed"))
 async def single_slow_apply(lab: Lab) -> None:
     member = await _watch_large_member(lab)
     lab.begin("expensive transactions on the only member", involved=[member])
@@ -400,7 +411,7 @@ async def too_many_requests(lab: Lab) -> None:
 # Recovery from a disaster
 
 
-@fault(Expected(("forced_cluster",), side_effects=GONE, level="critical", incidents=2))
+@fault(Expected(("forced_cluster",), side_effects=GONE, level="critical", incidents=2, lost_members=2))
 async def force_new_cluster(lab: Lab) -> None:
     await lab.build()
     *lost, survivor = await lab.watch()
@@ -415,7 +426,15 @@ async def force_new_cluster(lab: Lab) -> None:
     await sleep(lab.fault_s)
 
 
-@fault(Expected(("split_brain",), side_effects=("partitioned", "forced_cluster", *GONE), level="critical", incidents=2))
+@fault(
+    Expected(
+        ("split_brain",),
+        side_effects=("partitioned", "forced_cluster", *GONE),
+        level="critical",
+        incidents=2,
+        lost_members=1,
+    )
+)
 async def force_new_cluster_in_partition(lab: Lab) -> None:
     """A real split brain: two clusters with one cluster id accept different writes."""
     await lab.build()
@@ -429,7 +448,7 @@ async def force_new_cluster_in_partition(lab: Lab) -> None:
     await lab.hold(leader)
 
 
-@fault(Expected(("data_lost",), side_effects=GONE, level="critical", incidents=2), needs=("etcdutl",))
+@fault(Expected(("data_lost",), side_effects=GONE, level="critical", incidents=2, lost_members=3), needs=("etcdutl",))
 async def snapshot_restore(lab: Lab) -> None:
     await lab.build()
     async with lab.http.post(f"{lab.members[0].json_url}/v3/maintenance/snapshot", json={}, ssl=lab.tls) as response:

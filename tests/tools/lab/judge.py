@@ -192,7 +192,8 @@ def _false_about_writes(
         case "slow":
             is_false = all(not write.error and write.took_s < 0.1 for write in recent)
         case "stopped":
-            is_false = works
+            # If no write of the whole run has failed, they were at worst slow.
+            is_false = works or (bool(truth.writes) and not any(write.error for write in truth.writes))
         case "idle":
             # Of rare writes, a monitor that has just started may not have seen one.
             is_false = bool(recent) and works and (_is_steady(recent, row.at, window_s) or row.at - started > window_s)

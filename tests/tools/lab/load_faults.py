@@ -116,7 +116,7 @@ async def _list_again_and_again(member: Member, seconds: float) -> None:
         await asyncio.gather(sleep(3), *(_etcdctl(member, "get", "--prefix", "pods/") for _client in range(12)))
 
 
-@fault(Expected(("large_reads",), within_s=20), needs=ETCDCTL)
+@fault(Expected(("large_reads",), within_s=20, alert="none"), needs=ETCDCTL)
 async def large_reads(lab: Lab) -> None:
     (member,) = await _watch_filled(lab, 1)
     lab.begin("12 clients list 20 MB every 3 s", [member])
@@ -125,7 +125,7 @@ async def large_reads(lab: Lab) -> None:
     await sleep(AFTER_S)
 
 
-@fault(Expected(("large_reads", "stopped"), side_effects=GONE, within_s=20), needs=ETCDCTL)
+@fault(Expected(("large_reads", "stopped"), side_effects=GONE, within_s=20, lost_members=1), needs=ETCDCTL)
 async def killed_after_large_reads(lab: Lab) -> None:
     _, member, _ = await _watch_filled(lab, 3)
     lab.begin(f"12 clients list 20 MB from {member} every 3 s", [member])
@@ -155,7 +155,7 @@ async def lists_backups_and_events(lab: Lab) -> None:
 # Watchers
 
 
-@fault(Expected(("leaked_watchers",), within_s=40))
+@fault(Expected(("leaked_watchers",), within_s=40, alert="allowed"))
 async def leaked_watchers(lab: Lab) -> None:
     await lab.build(1)
     (member,) = await lab.watch(10)
@@ -271,7 +271,7 @@ async def _compact_on_modest_disk(lab: Lab, batch: int) -> None:
         await lab.repaired("the compaction is finished")
 
 
-@fault(Expected(("long_compaction",)), needs=(*ETCDCTL, "strace"))
+@fault(Expected(("long_compaction",), alert="allowed"), needs=(*ETCDCTL, "strace"))
 async def long_compaction(lab: Lab) -> None:
     await _compact_on_modest_disk(lab, 1_000)
 

@@ -38,7 +38,7 @@ async def paused_leader(lab: Lab) -> None:
     await lab.repaired("it continues")
 
 
-@fault(Expected(("slow_network",), ("blocked_messages", "slow_link"), ("flapping",), within_s=20))
+@fault(Expected(("slow_network",), ("blocked_messages", "slow_link"), ("flapping",), within_s=20, alert="none"))
 async def slow_links(lab: Lab) -> None:
     relay = await Relay.between_new_members(lab)
     await lab.build()
@@ -117,7 +117,16 @@ async def log_pipe_blocks(lab: Lab) -> None:
     await lab.repaired("the pipe is read again")
 
 
-@fault(Expected(("data_differs",), side_effects=("stopped", "unreachable"), level="critical", incidents=2, within_s=20))
+@fault(
+    Expected(
+        ("data_differs",),
+        side_effects=("stopped", "unreachable"),
+        level="critical",
+        incidents=2,
+        within_s=20,
+        lost_members=1,
+    )
+)
 async def data_diverges(lab: Lab) -> None:
     await lab.build()
     leader, member, _ = await lab.watch()

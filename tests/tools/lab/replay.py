@@ -15,6 +15,7 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
+from tests.tools.lab.history import Collector, History
 from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage
 from tests.tools.lab.truth import Truth, read_truth
 
@@ -53,7 +54,13 @@ def keep(run: Run) -> Path:
     return path
 
 
-def replay(observations: Iterable[Observation], zero_ns: int) -> list[Row]:
+def replay_with_history(observations: Iterable[Observation], zero_ns: int) -> tuple[list[Row], History]:
+    """Like `replay`, but also return the final incidents and the alerts."""
+    collector = Collector(zero_ns)
+    return replay(observations, zero_ns, collector), collector.history()
+
+
+def replay(observations: Iterable[Observation], zero_ns: int, collector: Collector | None = None) -> list[Row]:
     """Fold observations, and return what is said at each tick."""
     state = ClusterState()
     changed: list[Incident] = []
@@ -62,6 +69,8 @@ def replay(observations: Iterable[Observation], zero_ns: int) -> list[Row]:
         state, events = fold(state, observation)
         changed += [event.body for event in events if isinstance(event.body, Incident)]
         if observation.kind is Kind.TICK:
+            if collector is not None:
+                collector.add_tick(state, events, observation.received_ns)
             health = state.health
             # A finding that leaves the cluster healthy is only a note.
             findings = [one for one in health.findings if one.level is not Health.HEALTHY]

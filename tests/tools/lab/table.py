@@ -8,8 +8,11 @@ from pathlib import Path
 from typing import Final
 
 from tests.tools.lab.declaration import Expected
+from tests.tools.lab.history import History
+from tests.tools.lab.history_judge import judge_history
 from tests.tools.lab.judge import Row, Score, judge
 from tests.tools.lab.logs import LogScore, judge_logs, logged_rows
+from tests.tools.lab.replay import Run, replay, replay_with_history
 from tests.tools.lab.truth import Truth, was_slow_before
 
 _LINE: Final = "{:<31}{:>7}{:>6}{:>8}{:>10}{:>8}{:>6}{:>10} |{:>11}{:>8}{:>8}{:>6} |{:>11} |{:>21}  {}"
@@ -31,6 +34,7 @@ class Result:
     late_rows: Sequence[Row]
     product: Score
     late: Score
+    history: History
     logged_rows: Sequence[Row] = ()
     logs: LogScore | None = None
 
@@ -41,12 +45,15 @@ class Result:
         return [*self.product.mistakes, *(f"late: {text}" for text in self.late.mistakes), *logs]
 
 
-def result_of(
-    truth: Truth, expected: Expected, rows: Sequence[Row], late_rows: Sequence[Row], slowdown: int = 1
-) -> Result:
-    """Judge both monitors."""
+def result_of(run: Run, expected: Expected, slowdown: int = 1) -> Result:
+    """Fold and judge the observations of both monitors. Only the first has seen enough for a complete history."""
+    truth = run.truth
+    rows, history = replay_with_history(run.product, truth.zero_ns)
+    product = judge(truth, expected, rows, slowdown=slowdown)
+    product.wrong = list(dict.fromkeys([*product.wrong, *judge_history(truth, expected, history, slowdown)]))
+    late_rows = replay(run.late, truth.zero_ns)
     late = judge(truth, expected, late_rows, is_late=True, slowdown=slowdown)
-    return Result(truth, expected, rows, late_rows, judge(truth, expected, rows, slowdown=slowdown), late)
+    return Result(truth, expected, rows, late_rows, product, late, history)
 
 
 def with_logs(result: Result, folder: Path) -> Result:
@@ -145,6 +152,7 @@ def course(result: Result) -> Iterator[str]:
     lines += [(at, "probe", text) for at, text in probe_lines(truth)]
     lines += [(one.since, "log", f"{one.node} became leader") for one in truth.leaders]
     lines += [(alert.at, "Prometheus", f"{alert.name} is {alert.state}") for alert in truth.alerts or ()]
+    lines += [(news.at, "alert", f"[{news.level}] {news.text}") for news in result.history.notifications]
     for who, rows in (("product", result.rows), ("late", result.late_rows), ("logs", result.logged_rows)):
         said = ((row.at, f"[{row.level}, {row.writes}] {row.text}") for row in rows)
         lines += [(at, who, text) for at, text in _changes(said)]

@@ -96,3 +96,8 @@ def test_planned_work_is_never_critical() -> None:
 def test_slow_probe_before_the_fault_is_noticed() -> None:
     assert not was_slow_before(TRUTH)
     assert was_slow_before(structs.replace(TRUTH, writes=(Write(-5, 2, "n1"),)))
+
+
+def test_slow_writes_that_all_succeed_are_not_stopped() -> None:
+    truth = structs.replace(TRUTH, period_s=10, writes=tuple(Write(at, 3, "n2") for at in range(0, 60, 10)))
+    assert judge(truth, EXPECTED, [Row(12, "degraded", "stopped")]).false == {"writes are stopped": 1}

@@ -6,20 +6,24 @@ from typing import Final
 
 import pytest
 
+from tests.tools.histories import CHANGED, text_file
 from tests.tools.lab.catalogue import FAULTS
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run, replay
+from tests.tools.lab.history_judge import truth_lines
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, Run, read_run, replay
 from tests.tools.lab.slowed import slowed
 from tests.tools.lab.table import course, result_of
 
 RUNS: Final = sorted({*FAULTS, *(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}"))})
 """One of each fault, and other runs of them that once showed a mistake."""
+KNOWN_MISTAKES: Final[dict[str, list[str]]] = {}
+"""What the product still gets wrong. Delete an entry when it is repaired."""
 SLOW_MISTAKES: Final = {
     # A member is blocked for too short a time to be seen twice. Its silence and its links are then two incidents.
     "mtu-black-hole-seen-late": ["late: 2 incidents instead of 1"],
     # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
     "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s"],
 }
-"""What a monitor is known to get wrong if it polls half as often."""
+"""What a monitor is known to get wrong instead, if it polls half as often."""
 
 
 @pytest.mark.slow(keep_every=10)
@@ -29,18 +33,18 @@ def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     assert path.exists(), "run the fault, and keep its recording: see CONTRIBUTING.md"
     assert not re.search(rb"[ \"'](/home|/root|/tmp|/usr)/", lzma.decompress(path.read_bytes()))
     run = read_run(path)
-    rows, late_rows = (replay(observations, run.truth.zero_ns) for observations in (run.product, run.late))
-    result = result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows)
-    assert result.mistakes == [], "\n".join(course(result))
+    result = result_of(run, FAULTS[run.truth.fault].expected)
+    assert result.mistakes == KNOWN_MISTAKES.get(name, []), "\n".join(course(result))
+    assert result.history.text(truth_lines(run.truth)) == text_file(path).read_text("utf-8"), CHANGED
 
 
 @pytest.mark.slow(keep_every=9)
 @pytest.mark.parametrize("name", RUNS)
 def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: str) -> None:
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")
-    rows, late_rows = (replay(slowed(one, 2), run.truth.zero_ns) for one in (run.product, run.late))
-    result = result_of(run.truth, FAULTS[run.truth.fault].expected, rows, late_rows, slowdown=2)
-    assert result.mistakes == SLOW_MISTAKES.get(name, []), "\n".join(course(result))
+    run = Run(run.truth, list(slowed(run.product, 2)), list(slowed(run.late, 2)))
+    result = result_of(run, FAULTS[run.truth.fault].expected, slowdown=2)
+    assert result.mistakes == (KNOWN_MISTAKES | SLOW_MISTAKES).get(name, []), "\n".join(course(result))
 
 
 @pytest.mark.parametrize("shift", [0, 2])

@@ -1,0 +1,29 @@
+"""Writes the final incidents and the alerts of each kept recording to a text file beside it."""
+
+from pathlib import Path
+from typing import Final
+
+from tests.tools.lab import replay
+from tests.tools.lab.history_judge import truth_lines
+from tests.tools.sequences import recording
+
+CHANGED: Final = "the history has changed: run `python -m tests.tools histories`, and review the difference"
+
+
+def text_file(path: Path) -> Path:
+    """Return the file with the history of a recording."""
+    return path.with_name(path.name.removesuffix(replay.SUFFIX) + ".txt")
+
+
+def main() -> None:
+    for path in replay.RECORDINGS.glob(f"*{replay.SUFFIX}"):
+        run = replay.read_run(path)
+        _rows, history = replay.replay_with_history(run.product, run.truth.zero_ns)
+        text_file(path).write_text(history.text(truth_lines(run.truth)), "utf-8")
+    for path in recording.RECORDINGS.glob(f"*{replay.SUFFIX}"):
+        sequence = recording.read_recording(path)
+        text_file(path).write_text(sequence.history().text(sequence.truth.lines()), "utf-8")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,167 @@
+"""What remains of a run: its final incidents, read from their JSON, and its notifications. Times are in seconds."""
+
+import math
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any
+
+from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import NS
+
+
+@dataclass(frozen=True)
+class Period:
+    """`until` is `inf` if there is no end yet."""
+
+    since: float
+    until: float
+
+    @property
+    def length_s(self) -> float:
+        """The duration."""
+        return self.until - self.since
+
+    @property
+    def times(self) -> str:
+        """Both ends in words."""
+        return f"from {self.since:z.0f} s" if self.until == math.inf else f"{self.since:z.0f} to {self.until:z.0f} s"
+
+    def overlaps(self, other: "Period", slack_s: float = 0) -> bool:
+        """Return whether at most `slack_s` lie between the periods."""
+        return self.since - slack_s <= other.until and other.since <= self.until + slack_s
+
+
+@dataclass(frozen=True)
+class FinalFault(Period):
+    """A fault of an incident. `node` is "" for the cluster."""
+
+    cause: str
+    node: str = ""
+    is_probable: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.node or 'cluster'} {'probably ' * self.is_probable}{self.cause} ({self.times})"
+
+
+@dataclass(frozen=True)
+class FinalOutage(Period):
+    """An outage of an incident, which lies somewhere within the period."""
+
+    shortest_s: float
+    longest_s: float
+    is_proved: bool = True
+
+    def __str__(self) -> str:
+        upper = "s or more" if self.longest_s == math.inf else f"to {self.longest_s:.1f} s"
+        return f"{'' if self.is_proved else 'unproved '}outage of {self.shortest_s:.1f} {upper} ({self.times})"
+
+
+@dataclass(frozen=True)
+class FinalIncident(Period):
+    """The last version of an incident."""
+
+    sentence: str
+    faults: tuple[FinalFault, ...]
+    outages: tuple[FinalOutage, ...] = ()
+
+
+@dataclass(frozen=True)
+class Notification:
+    """News about the alert with this key. `level` is `warning`, `critical` or `resolved`."""
+
+    at: float
+    level: str
+    text: str = ""
+    nodes: tuple[str, ...] = ()
+    key: tuple[str, str] = ("incident", "")
+
+    @property
+    def is_about_cluster(self) -> bool:
+        """False if it only says that the monitor gets no data."""
+        return self.key[0] == "incident"
+
+
+@dataclass(frozen=True)
+class History:
+    """Both are in order of time."""
+
+    incidents: tuple[FinalIncident, ...] = ()
+    notifications: tuple[Notification, ...] = ()
+
+    @property
+    def faults(self) -> list[FinalFault]:
+        """The faults of all incidents."""
+        return [fault for incident in self.incidents for fault in incident.faults]
+
+    @property
+    def outages(self) -> list[FinalOutage]:
+        """The outages of all incidents."""
+        return [outage for incident in self.incidents for outage in incident.outages]
+
+    def sent(self, since: float = -math.inf, until: float = math.inf) -> list[Notification]:
+        """Return the bad news of a period."""
+        return [news for news in self.notifications if news.level != "resolved" and since <= news.at <= until]
+
+    def active(self, at: float) -> list[Notification]:
+        """Return the last notification of each alert that is not resolved at that time."""
+        last = {news.key: news for news in self.notifications if news.at <= at}
+        return [news for news in last.values() if news.level != "resolved"]
+
+    def text(self, truth: Sequence[str]) -> str:
+        """Return the history for a reviewer, below the lines of the truth."""
+        alerts = [f"{news.at:z.0f} s, {news.level}: {news.text}" for news in self.notifications]
+        parts = {"Truth": truth, "Incidents": list(self._incident_lines()), "Alerts": alerts}
+        return "\n".join("\n  ".join([title, *(lines or ["none"])]) + "\n" for title, lines in parts.items())
+
+    def _incident_lines(self) -> Iterator[str]:
+        for incident in self.incidents:
+            yield f"{incident.times}: {incident.sentence}"
+            yield from (f"  {part}" for part in (*incident.faults, *incident.outages))
+
+
+class Collector:
+    """Follows a fold, and checks the alerts as a recorder does. Its times count from `zero_ns`."""
+
+    def __init__(self, zero_ns: int) -> None:
+        self._zero_ns = zero_ns
+        self._alerts = Alerts()
+        self._incidents: dict[object, Incident] = {}
+        self._notifications: list[Notification] = []
+
+    def add_tick(self, state: ClusterState, events: Sequence[Event], now_ns: int) -> None:
+        """Add the state after a tick, and the events of that tick."""
+        changed = [event.body for event in events if isinstance(event.body, Incident)]
+        self._incidents.update((incident.key, incident) for incident in (*changed, *state.open_incidents))
+        self._alerts, alerts = check_alerts(self._alerts, find_conditions(state, events), now_ns)
+        at = (now_ns - self._zero_ns) / NS
+        for alert in alerts:
+            level = alert.severity.name.lower() if alert.until_ns is None else "resolved"
+            self._notifications.append(Notification(at, level, alert.text, alert.nodes, alert.key))
+
+    def history(self) -> History:
+        """Return all that was collected."""
+        incidents = (self._read(incident.record(), incident.sentence) for incident in self._incidents.values())
+        return History(tuple(incidents), tuple(self._notifications))
+
+    def _read(self, record: Mapping[str, Any], sentence: str) -> FinalIncident:
+        faults = (
+            FinalFault(*self._times(fault), fault["cause"], fault["node_id"] or "", fault["probable"])
+            for fault in record["faults"]
+        )
+        return FinalIncident(*self._times(record), sentence, tuple(faults), tuple(map(self._outage, record["outages"])))
+
+    def _outage(self, record: Mapping[str, Any]) -> FinalOutage:
+        shortest_s, longest_s = record["outage_s"]
+        longest_s = math.inf if longest_s is None else longest_s
+        return FinalOutage(*self._times(record), shortest_s, longest_s, record["proved"])
+
+    def _times(self, record: Mapping[str, Any]) -> tuple[float, float]:
+        since, until = (
+            datetime.fromisoformat(record[key]).timestamp() - self._zero_ns / NS if record[key] else math.inf
+            for key in ("since", "until")
+        )
+        return since, until

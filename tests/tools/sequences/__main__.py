@@ -1,0 +1,86 @@
+"""Judges the final incidents and the alerts after random sequences of two to four faults. See CONTRIBUTING.md."""
+
+import sys
+from collections import Counter
+from collections.abc import Iterable
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import click
+
+from tests.tools.lab.history import History
+from tests.tools.lab.replay import SUFFIX
+from tests.tools.lab.run import require_programs, run_isolated
+from tests.tools.sequences.judge import Verdict, judge, mistakes
+from tests.tools.sequences.plan import SequenceTruth
+from tests.tools.sequences.real import read_folder
+from tests.tools.sequences.recording import RECORDINGS, read_recording
+from tests.tools.truth.sequence import SequenceRun
+
+main = click.Group(help=__doc__)
+_seed = click.option("--seed", default=1, show_default=True, help="The first seed.")
+_count = click.option("--count", default=1, show_default=True, help="The number of sequences.")
+_verbose = click.option("-v", "--verbose", is_flag=True, help="Also print the truth and the history of each run.")
+
+
+def _report(runs: Iterable[tuple[str, SequenceTruth, History]], *, verbose: bool) -> None:
+    counts: Counter[str] = Counter()
+    for name, truth, history in runs:
+        judgments = judge(truth, history)
+        wrong = mistakes(judgments)
+        counts.update(verdict for verdict, _about in judgments)
+        counts.update({"runs": 1, "runs with a mistake": int(bool(wrong)), "alerts sent": len(history.sent())})
+        counts["faults"] += sum(fault.is_visible for fault in truth.faults)
+        if verbose:
+            print(f"=== {name}\n{history.text(truth.lines())}")
+        for mistake in wrong:
+            print(f"{name}: {mistake}")
+    for row in ("runs", "runs with a mistake", "faults", *Verdict, "alerts sent"):
+        print(f"{counts[row]:5} {row}")
+    sys.exit(int(counts["runs with a mistake"] > 0 or not counts["runs"]))
+
+
+@main.command()
+@_seed
+@_count
+@_verbose
+def simulate(seed: int, count: int, *, verbose: bool) -> None:
+    """Judge simulated sequences."""
+    _report(((f"seed {number}", *SequenceRun(number).play()) for number in range(seed, seed + count)), verbose=verbose)
+
+
+@main.command()
+@click.argument("folder", type=Path)
+@_seed
+@_count
+@click.option("--jobs", default=3, show_default=True, help="Sequences at a time.")
+def record(folder: Path, seed: int, count: int, jobs: int) -> None:
+    """Record sequences on real etcd, without judging them. As root."""
+    require_programs(over_ssh=False)
+
+    def run(number: int) -> bool:
+        path = folder / f"etcd-{number}"
+        error = run_isolated("tests.tools.sequences.real", path, number)
+        try:
+            read_folder(path).write(path.with_suffix(SUFFIX))
+        except (OSError, ValueError) as reason:
+            error = error or str(reason)
+        print(f"{path.name}: {error or 'done'}", file=sys.stderr)
+        return bool(error)
+
+    with ThreadPoolExecutor(jobs) as pool:
+        sys.exit(int(max(pool.map(run, range(seed, seed + count)))))
+
+
+@main.command("judge")
+@click.argument("paths", nargs=-1, type=click.Path(exists=True, path_type=Path))
+@_verbose
+def judge_recordings(paths: tuple[Path, ...], *, verbose: bool) -> None:
+    """Judge recordings, or folders of them; by default the kept recordings."""
+    found = (sorted(path.glob(f"*{SUFFIX}")) if path.is_dir() else [path] for path in paths or [RECORDINGS])
+    recordings = ((file.name.removesuffix(SUFFIX), read_recording(file)) for files in found for file in files)
+    _report(((name, recording.truth, recording.history()) for name, recording in recordings), verbose=verbose)
+
+
+if __name__ == "__main__":
+    main(prog_name="python -m tests.tools sequences")

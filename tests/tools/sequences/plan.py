@@ -1,0 +1,79 @@
+"""Random sequences of faults, and what is true about a run of one. Times are seconds since the first fault."""
+
+import random
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from tests.tools.lab.history import Period
+
+LOST_KINDS: Final = ("kill", "restart", "power_off", "freeze", "partition", "drop_sent", "drop_received")
+"""With these, a member takes no part in the cluster."""
+SLOW_KINDS: Final = ("slow_disk", "loss")
+DISK_DELAY_S: Final = 0.3
+LOSS: Final = 0.25
+AFTER_S: Final = 50
+"""A run continues for this time after its last fault, so that its incidents can close."""
+_MAX_PAUSE_S: Final = 40
+_REST_S: Final = 5
+"""The least time between two faults of one member."""
+
+
+@dataclass(frozen=True)
+class TrueFault(Period):
+    """`is_visible` is False if the watched servers cannot show it. The kind `stall` is a bug of the Go server."""
+
+    kind: str
+    node: str
+    is_visible: bool = True
+
+    def __str__(self) -> str:
+        return f"{self.kind} of {self.node} ({self.times})"
+
+
+@dataclass(frozen=True)
+class TrueOutage(Period):
+    """The time between two commits. `is_visible` is False if it can hide between two reports."""
+
+    is_visible: bool = True
+
+    def __str__(self) -> str:
+        return f"outage of {self.length_s:.1f} s ({self.times})"
+
+
+@dataclass(frozen=True)
+class SequenceTruth:
+    """One run. `error_s` is the precision of its outages, which depends on the rate of writes."""
+
+    faults: tuple[TrueFault, ...]
+    outages: tuple[TrueOutage, ...]
+    end: float
+    error_s: float = 1
+
+    def lines(self) -> list[str]:
+        """Return the truth for a reviewer."""
+        periods = sorted([*self.faults, *self.outages], key=lambda period: period.since)
+        return [*map(str, periods), f"the run ends at {self.end:.0f} s"]
+
+
+def cluster_size(seed: int) -> int:
+    return 5 if seed % 4 == 0 else 3
+
+
+def random_faults(seed: int, members: Sequence[str]) -> list[TrueFault]:
+    """Return two to four faults, which overlap or follow each other. The first of `members` is the leader."""
+    rng = random.Random(f"{seed} sequence")
+    free_from = dict.fromkeys(members, 0.0)
+    faults: list[TrueFault] = []
+    since = 0.0
+    for _fault in range(rng.randint(2, 4)):
+        kind = rng.choice(("kill", "freeze", *LOST_KINDS, *SLOW_KINDS))
+        length_s = rng.uniform(1, 4) if kind == "restart" else rng.uniform(10, 35)
+        if kind in SLOW_KINDS:
+            length_s = rng.choice((30, 100))
+        since = max(since, min(free_from.values()))
+        node = rng.choice([member for member in (members[0], *members) if free_from[member] <= since])
+        faults.append(TrueFault(since, since + length_s, kind, node))
+        free_from[node] = since + length_s + _REST_S
+        since += rng.uniform(0, length_s) if rng.random() < 0.4 else length_s + rng.uniform(0, _MAX_PAUSE_S)
+    return faults

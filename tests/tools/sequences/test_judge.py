@@ -1,0 +1,60 @@
+"""The judge of sequences accepts an honest history, and catches each planted mistake."""
+
+import math
+from dataclasses import replace
+from typing import Any, Final
+
+import pytest
+
+from tests.tools.lab.history import FinalFault, FinalIncident, FinalOutage, History, Notification
+from tests.tools.sequences.judge import Verdict, judge
+from tests.tools.sequences.plan import SequenceTruth, TrueFault, TrueOutage
+
+TRUTH: Final = SequenceTruth(
+    (TrueFault(0, 40, "kill", "n1"), TrueFault(20, 50, "freeze", "n2"), TrueFault(80, 110, "slow_disk", "n3")),
+    (TrueOutage(20, 41),),
+    end=200,
+)
+FROZEN: Final = FinalFault(21, 51, "frozen", "n2")
+OTHERS: Final = (FinalFault(0, 41, "stopped", "n1"), FinalFault(82, 112, "slow_disk", "n3"))
+OUTAGE: Final = FinalOutage(19, 42, 20, 23)
+FIRST: Final = Notification(4, "warning", nodes=("n1",))
+WORSE: Final = Notification(25, "critical", nodes=("n1", "n2"))
+
+
+def verdicts(
+    faults: tuple[FinalFault, ...] = (FROZEN,),
+    outages: tuple[FinalOutage, ...] = (OUTAGE,),
+    sent: tuple[Notification, ...] = (WORSE,),
+) -> list[Verdict]:
+    history = History((FinalIncident(0, 112, "", (*OTHERS, *faults), outages),), (FIRST, *sent))
+    return [judgment.verdict for judgment in judge(TRUTH, history)]
+
+
+def test_honest_history_is_right_about_each_fault() -> None:
+    assert verdicts() == [Verdict.RIGHT] * 3
+
+
+@pytest.mark.parametrize(
+    ("lie", "verdict"),
+    [
+        ({"faults": ()}, Verdict.MISSED),
+        ({"faults": (replace(FROZEN, cause="unreachable"),)}, Verdict.VAGUE),
+        ({"faults": (replace(FROZEN, cause="stopped", is_probable=True),)}, Verdict.VAGUE),
+        ({"faults": (FROZEN, replace(FROZEN, cause="stopped"))}, Verdict.WRONG_CAUSE),
+        ({"faults": (FROZEN, replace(FROZEN, node="n3", is_probable=True))}, Verdict.BLAMED),
+        ({"faults": (FROZEN, FinalFault(20, 30, "slow_network"))}, Verdict.INVENTED),
+        ({"faults": (FROZEN, FinalFault(150, 160, "no_leader"))}, Verdict.INVENTED),
+        ({"faults": (replace(FROZEN, since=0),)}, Verdict.WRONG_TIME),
+        ({"faults": (replace(FROZEN, until=math.inf),)}, Verdict.WRONG_TIME),
+        ({"outages": ()}, Verdict.ABSENT_OUTAGE),
+        ({"outages": (replace(OUTAGE, shortest_s=2, longest_s=5),)}, Verdict.WRONG_OUTAGE),
+        ({"outages": (OUTAGE, FinalOutage(90, 100, 8, 10))}, Verdict.WRONG_OUTAGE),
+        ({"sent": (replace(WORSE, nodes=("n1",)),)}, Verdict.NO_ALERT),
+        ({"sent": (replace(WORSE, level="warning"),)}, Verdict.NO_CRITICAL_ALERT),
+        ({"sent": (WORSE, replace(FIRST, at=100))}, Verdict.FALSE_ALERT),
+        ({"sent": (WORSE, replace(FIRST, at=180))}, Verdict.FALSE_ALERT),
+    ],
+)
+def test_planted_mistake_is_caught(lie: dict[str, Any], verdict: Verdict) -> None:
+    assert [found for found in verdicts(**lie) if found is not Verdict.RIGHT] == [verdict]
