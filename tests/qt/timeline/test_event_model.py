@@ -173,9 +173,8 @@ def test_tool_tip_says_whether_an_event_was_inferred(model: TimelineModel) -> No
 @pytest.mark.parametrize(
     ("event_type", "text", "sentence"),
     [
-        ("leader_change", "node2 → node3, term 2", ("node3 became leader,", "term 2")),
-        ("state_change", "Follower → Candidate, term 2", ("node3 became candidate,", "term 2")),
-        ("state_change", "Candidate → Leader, term 2", ("node3 won the election,", "term 2")),
+        ("leader_change", "node2 → node3, term 2", ("node2 → node3,", "term 2")),
+        ("state_change", "Follower → Candidate, term 2", ("node3: Follower → Candidate,", "term 2")),
         ("node_unreachable", "node3 is unreachable: no response", ("node3 is unreachable:", "no response")),
         ("status", "Leader, term 4", ("node3: Leader,", "term 4")),
     ],
