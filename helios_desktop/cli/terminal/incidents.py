@@ -29,7 +29,7 @@ def incident_row(moment: Moment, incident: Incident, width: int) -> Content:
     is_lasting = is_open and moment.first_ns is None and (moment.is_live or moment.health.level is not Health.UNKNOWN)
     colour = _COLOURS.get(incident.severity, QUIET) if is_lasting else FAINT
     if incident.until_ns is not None:
-        has_duration = "{duration}" in incident.phrases[1]
+        has_duration = incident.title.has_duration
         end = length_text(incident.since_ns, incident.until_ns) if has_duration else ""
     elif is_lasting:
         end = "ongoing" if incident.back_ns is None else "recovering"

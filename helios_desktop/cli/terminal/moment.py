@@ -102,9 +102,7 @@ class Moments:
         self._log, self._next = log, log.end
         self._events = (*reversed(events), *self._events)[:MAX_ROWS]
         reported = (event.body for event in events if isinstance(event.body, Incident))
-        known = self._incidents | {
-            incident.key: incident for incident in (*reported, *state.recent_incidents, *state.open_incidents)
-        }
+        known = self._incidents | {incident.key: incident for incident in (*reported, *state.open_incidents)}
         incidents = sorted(
             known.values(), key=lambda incident: (incident not in state.open_incidents, -incident.since_ns)
         )[:MAX_ROWS]

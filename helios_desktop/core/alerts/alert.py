@@ -12,10 +12,11 @@ AlertKey = tuple[AlertKind, str]
 class Condition(Struct, frozen=True, gc=False):
     """Something that is wrong at one point in time.
 
-    subject:  distinguishes it from others of its kind: a node or an observer; "" if there can be only one
+    subject:  distinguishes it from others of its kind: a topic or an observer; "" if there can be only one
     text:     one or two sentences
     since_ns: since when it has been so, if that is known
-    is_ending: it seems to be over, so that an alert continues, but none begins
+    severity: NOTICE if an alert continues, but none begins
+    due, named: see `Urgency`
     nodes:    the members that `text` is about
     """
 
@@ -24,8 +25,9 @@ class Condition(Struct, frozen=True, gc=False):
     text: str
     severity: Severity
     since_ns: int | None = None
-    is_ending: bool = False
     nodes: tuple[str, ...] = ()
+    due: frozenset[str] = frozenset()
+    named: frozenset[str] = frozenset()
 
     @property
     def key(self) -> AlertKey:
@@ -42,6 +44,7 @@ class Alert(Struct, frozen=True, gc=False):
     until_ns: when it was resolved; None while it is active
     after_ns: it was resolved after this time and until `until_ns`
     times:    how often the condition was true, if it came back soon
+    troubles: what was announced of an incident so far; see `Urgency`
     nodes:    the members that `text` is about
     """
 
@@ -55,6 +58,7 @@ class Alert(Struct, frozen=True, gc=False):
     until_ns: int | None = None
     times: int = 1
     nodes: tuple[str, ...] = ()
+    troubles: frozenset[str] = frozenset()
 
     @property
     def key(self) -> AlertKey:

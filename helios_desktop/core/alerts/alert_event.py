@@ -26,7 +26,9 @@ def event_of_alert(log: EventLog, alert: Alert) -> int | None:
     types = _ALERT_TYPES.get(alert.kind, frozenset[str]())
     found = log.select(EventFilter(types=types, since_ns=alert.since_ns - _ALERT_DELAY_NS), log.first) if types else []
     if found:
-        return next((number for number in reversed(found) if log[number].node == alert.subject), found[-1])
+        return next(
+            (number for number in reversed(found) if log[number].node in (alert.subject, *alert.nodes)), found[-1]
+        )
     at_ns, _facets = log.columns(log.first)
     before = int(np.searchsorted(at_ns, alert.since_ns, side="right"))
     return log.first + max(0, before - 1) if len(at_ns) else None

@@ -62,6 +62,7 @@ class Notification(Struct, frozen=True):
     repeat:      0 for the first notification, and higher for each update or reminder
     is_end_seen: False if it ended at some time before `until_ns`, while the monitor did not run
     nodes:       the members that this or an earlier notification of the alert is about
+    troubles:    likewise, what was announced of an incident
     """
 
     cluster: str
@@ -74,6 +75,7 @@ class Notification(Struct, frozen=True):
     repeat: Annotated[int, Meta(ge=0, le=2**31)] = 0
     is_end_seen: bool = True
     nodes: frozenset[str] = frozenset()
+    troubles: frozenset[str] = frozenset()
 
 
 class AlertChannel(StrEnum):

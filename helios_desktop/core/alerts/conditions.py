@@ -11,8 +11,8 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
+from helios_desktop.core.alerts.urgency import find_urgency
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event import Event
@@ -56,15 +56,18 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
         unknown.add("observer_lost")  # if all servers are lost together, that is one condition
     if not state.members:
         unknown.add("incident")
-    nodes = {node for incident in state.open_incidents for node in incident.nodes if _explains_silence(state, node)}
+    spans = (span for incident in state.open_incidents for span in incident.spans)
+    nodes = {span.node for span in spans if span.is_lost and span.is_open}
     conditions = (*_lost_observers(missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
-    return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(state, events)))
+    return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
 
 
-def seems_over(key: AlertKey, state: ClusterState) -> bool:
+def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState) -> bool:
     """Return whether the state speaks against an alert whose condition is absent, and whose end was not observed.
 
     After a restart, the same trouble can be an incident with another subject, or may not be visible yet.
+
+    nodes: the members that the alert has named
     """
     kind, subject = key
     if kind == "not_recording":
@@ -73,30 +76,14 @@ def seems_over(key: AlertKey, state: ClusterState) -> bool:
         if subject in state.observers:
             return is_reporting(state.observers[subject])
         return any(map(is_reporting, state.observers.values()))
-    # A condition, such as a certificate that expires, can last for weeks, and is never the same trouble as another one.
-    incidents = [
-        incident
-        for incident in state.open_incidents
-        if incident.severity > Severity.NOTICE
-        and (incident.subject == subject or _scope(incident.cause) is not Scope.CONDITION)
-    ]
-    member = state.health.members.get(subject)
-    if state.health.level in {Health.UNKNOWN, Health.CRITICAL}:
+    health = state.health
+    lasting = [incident for incident in state.open_incidents if incident.severity > Severity.NOTICE]
+    if health.level in {Health.UNKNOWN, Health.CRITICAL} or any(incident.subject == subject for incident in lasting):
         return False
-    if member is None:
-        # The quorum can be back long before the last member is.
-        can_write = state.health.writes in {Writes.WORKING, Writes.IDLE}
-        return not incidents or (can_write and _scope(subject) is Scope.EFFECT)
-    return member.reachability is Reachability.REACHABLE and not any(
-        subject in incident.nodes for incident in incidents
-    )
+    return not any(_is_out(state, node) for node in nodes)
 
 
-def _scope(cause: str) -> Scope | None:
-    return RULES[cause].scope if cause in RULES else None
-
-
-def _explains_silence(state: ClusterState, node: str) -> bool:
+def _is_out(state: ClusterState, node: str) -> bool:
     member = state.health.members.get(node)
     return member is not None and member.reachability is not Reachability.REACHABLE
 
@@ -108,21 +95,17 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
     for incident in state.open_incidents:
         if incident.severity <= Severity.NOTICE:
             continue
-        is_complete = health.writes is Writes.WORKING or writes_text == incident.sentence
+        rule = RULES.get(incident.cause)
+        is_complete = health.writes is Writes.WORKING or (rule and rule.mentions_writes and incident.over_ns is None)
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
-        is_ending = incident.back_ns is not None
-        yield Condition(
-            "incident", incident.subject, text, incident.severity, incident.since_ns, is_ending, incident.nodes
-        )
+        severity, due, named = find_urgency(incident, state.last_tick.received_ns if state.last_tick else 0)
+        yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)
 
 
-def _ended_incidents(state: ClusterState, events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
+def _ended_incidents(events: Iterable[Event]) -> Iterator[tuple[AlertKey, EndedCondition]]:
     for event in events:
         if isinstance(event.body, Incident) and event.body.until_ns is not None:
             yield ("incident", event.body.subject), EndedCondition(event.body.sentence, event.body.until_ns)
-    for incident in state.open_incidents:
-        if incident.severity <= Severity.NOTICE:  # it may have had an alert before it turned out to be planned work
-            yield ("incident", incident.subject), EndedCondition(incident.sentence, state.now_ns)
 
 
 def is_reporting(observer: ObserverState) -> bool:
@@ -141,13 +124,14 @@ def _is_missing(observer: ObserverState) -> bool:
 
 
 def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool) -> Iterator[Condition]:
-    """Find the servers that are lost. `nodes` are those that have an incident."""
-    if are_all_lost and missing:
+    """Find the servers that are lost. `nodes` are the lost members, which have an incident."""
+    if are_all_lost and any(observer.node not in nodes for observer in missing):
         last_ns = max(
             (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
         )
         text = f"No data from any {missing[0].server}: the state of the cluster is unknown."
-        yield Condition("observer_lost", "", text, Severity.WARNING, last_ns)
+        # A power loss of all members looks just like this.
+        yield Condition("observer_lost", "", text, Severity.CRITICAL, last_ns)
         return
     for observer in missing:
         if observer.node in nodes:
@@ -165,15 +149,15 @@ def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_
 MAX_RESOLVED: Final = 200
 """The maximum number of resolved alerts that are kept."""
 DELAYS_S: Final[Mapping[AlertKind, float]] = MappingProxyType(
-    {"incident": 3.0, "observer_lost": 15.0, "not_recording": 10.0}
+    {"incident": 0, "observer_lost": 15.0, "not_recording": 10.0}
 )
-"""How long a condition must last before there is an alert."""
-MAX_CHECK_INTERVAL_NS: Final = 5 * NS
-"""If two checks are further apart, the time between them is unknown: this machine was asleep."""
+"""How long a condition must last before there is an alert. For an incident, `urgency.py` decides that."""
+MAX_CHECK_INTERVAL_NS: Final = 3 * NS
+"""More of the time between two checks does not count: this machine was asleep, or its timers are late."""
 REPEAT_NS: Final = 600 * NS
-"""A condition that comes back within this time continues the old alert."""
+"""A problem of the monitor that comes back within this time continues the old alert."""
 _RESOLVE_DELAYS_S: Final = (3, 12, 60)
-"""How long a condition must be gone until its alert is resolved: the first time, the second time, and from then on."""
+"""How long such a problem must be gone until its alert is resolved: the first time, the second time, and later."""
 
 
 class Alerts(Struct, frozen=True, gc=False):
@@ -181,7 +165,7 @@ class Alerts(Struct, frozen=True, gc=False):
 
     active:      in the order in which they began
     resolved:    oldest first
-    pending:     when a condition, or its higher severity, was first seen, while it has not lasted long enough
+    pending:     since when a condition counts as seen, while it has not lasted long enough
     cleared:     when the condition of an active alert disappeared
     last_number: the number of the latest alert, 0 before the first
     """
@@ -195,41 +179,29 @@ class Alerts(Struct, frozen=True, gc=False):
 
 
 def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[Alerts, tuple[Alert, ...]]:
-    """Return the present alerts, and those that began, got a higher severity or were resolved with this check.
+    """Return the present alerts, and the alerts that began, have worse news or were resolved with this check.
 
-    An alert neither begins nor ends while its condition is unknown. After this machine was asleep, a condition that had
-    not led to an alert yet must last for the whole time again.
+    An alert neither begins nor ends while its condition is unknown.
     """
     conditions = {condition.key: condition for condition in found.conditions}
     active: dict[AlertKey, Alert] = {}
     cleared: dict[AlertKey, int] = {}
     pending: dict[AlertKey, int] = {}
     changed: list[Alert] = []
-    # Time goes back if a gateway continues with the state of one that has another clock.
-    was_suspended = abs(now_ns - alerts.checked_ns) > MAX_CHECK_INTERVAL_NS
-
-    def seen_ns(key: AlertKey) -> int:
-        return now_ns if was_suspended else alerts.pending.get(key, now_ns)
-
-    def has_lasted(key: AlertKey) -> bool:
-        if now_ns - seen_ns(key) >= DELAYS_S[key[0]] * NS:
-            return True
-        pending[key] = seen_ns(key)
-        return False
-
     for key, alert in alerts.active.items():
         condition = conditions.pop(key, None)
         if condition is not None:
             times = alert.times + (key in alerts.cleared)
             active[key] = replace(alert, text=condition.text, nodes=condition.nodes, after_ns=now_ns, times=times)
-            if condition.severity > alert.severity and has_lasted(key):
-                active[key] = replace(active[key], severity=condition.severity)
+            if condition.severity > alert.severity or not condition.due <= alert.troubles:
+                severity = max(alert.severity, condition.severity)
+                active[key] = replace(active[key], severity=severity, troubles=alert.troubles | condition.named)
                 changed.append(active[key])
         elif alert.kind in found.unknown:
             active[key] = alert  # its resolve delay starts again
         else:
             ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
-            cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
+            cleared_ns = max(min(alerts.cleared.get(key, ended.until_ns), now_ns), min(alert.since_ns, now_ns))
             ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
             if now_ns - cleared_ns < _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1] * NS:
                 active[key], cleared[key] = ending, cleared_ns
@@ -237,14 +209,19 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
                 changed.append(replace(ending, until_ns=cleared_ns))
     resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
     number = alerts.last_number
+    # Time goes back if a gateway continues with the state of a gateway that has another clock.
+    gap_ns = now_ns - alerts.checked_ns
+    unseen_ns = gap_ns - min(max(gap_ns, 0), MAX_CHECK_INTERVAL_NS)
     for key, condition in conditions.items():
-        if condition.is_ending or not has_lasted(key):
+        seen_ns = alerts.pending[key] + unseen_ns if key in alerts.pending else now_ns
+        if condition.severity <= Severity.NOTICE or now_ns - seen_ns < DELAYS_S[condition.kind] * NS:
+            pending[key] = seen_ns
             continue
         number += 1
-        before = _earlier_alert(resolved, key, now_ns - REPEAT_NS)
+        before = None if condition.kind == "incident" else _earlier_alert(resolved, key, now_ns - REPEAT_NS)
         if before is not None:
             resolved.remove(before)
-        active[key] = _new_alert(number, condition, seen_ns(key), now_ns, before)
+        active[key] = _new_alert(number, condition, seen_ns, now_ns, before)
         changed.append(active[key])
     return Alerts(now_ns, active, tuple(resolved[-MAX_RESOLVED:]), pending, cleared, number), tuple(changed)
 
@@ -265,4 +242,5 @@ def _new_alert(number: int, condition: Condition, seen_ns: int, now_ns: int, bef
         after_ns=now_ns,
         times=1 if before is None else before.times + 1,
         nodes=condition.nodes,
+        troubles=condition.named,
     )

@@ -77,26 +77,35 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
     """Return the entry for a new alert. Gateways that share their observations give it the same id."""
     first_id = "-".join(filter(None, (cluster, alert.kind, alert.subject, str(alert.since_ns // NS))))
     alert_id, times = first_id, 1
-    while alert_id in log:  # an incident that comes back soon keeps its beginning
+    while alert_id in log:  # a crash loop, for example, is dated back to an earlier incident
         times += 1
         alert_id = f"{first_id}-{times}"
     notification = Notification(cluster, environment, alert_id, alert.severity, alert.text, alert.since_ns)
-    return SentAlert(alert.kind, alert.subject, replace(notification, nodes=frozenset(alert.nodes)))
+    return SentAlert(
+        alert.kind, alert.subject, replace(notification, nodes=frozenset(alert.nodes), troubles=alert.troubles)
+    )
 
 
 def continued(entry: SentAlert, alert: Alert, channels: Iterable[AlertChannel], now_ns: int) -> SentAlert:
     """Return the entry of an alert that is active.
 
-    It is due again with a higher severity, a reminder, a new channel, or a member that it has not named yet.
+    It is due again with a higher severity, a reminder, a new channel, or trouble that it has not announced yet.
     """
     active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
     if alert.kind == "incident":
-        repeat = active.repeat + (nodes != active.nodes)
+        repeat = active.repeat + (not alert.troubles <= active.troubles)
     else:
         repeat = (now_ns - active.since_ns) // REPEAT_NS
     if alert.severity > active.severity or repeat > active.repeat:
         severity = max(alert.severity, active.severity)
-        active = replace(active, text=alert.text, severity=severity, repeat=max(repeat, active.repeat), nodes=nodes)
+        active = replace(
+            active,
+            text=alert.text,
+            severity=severity,
+            repeat=max(repeat, active.repeat),
+            nodes=nodes,
+            troubles=active.troubles | alert.troubles,
+        )
     return replace(entry, active=active, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
 
 
@@ -125,7 +134,13 @@ def merged(own: NotificationLog, other: NotificationLog) -> NotificationLog:
 def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
     def order(notification: Notification) -> tuple[Stage, bool, int, str, list[str]]:
         earliness = -(notification.until_ns or 0)
-        return _stage(notification), notification.is_end_seen, earliness, notification.text, sorted(notification.nodes)
+        return (
+            _stage(notification),
+            notification.is_end_seen,
+            earliness,
+            notification.text,
+            [*sorted(notification.nodes), "", *sorted(notification.troubles)],
+        )
 
     return replace(
         alert,

@@ -165,7 +165,7 @@ class Notifier:
         self, key: str, entry: SentAlert, state: ClusterState, alerts: Alerts, changed: Collection[Alert]
     ) -> SentAlert:
         """Return an entry without an active alert: resolved if there is evidence for that, otherwise unchanged."""
-        is_over = entry.key not in alerts.pending and seems_over(entry.key, state)
+        is_over = entry.key not in alerts.pending and seems_over(entry.key, entry.active.nodes, state)
         for alert in reversed(alerts.resolved):
             until_ns = alert.until_ns or 0
             # Times alone prove nothing: the entry can be from a gateway with another clock.

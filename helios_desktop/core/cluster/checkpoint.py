@@ -24,10 +24,11 @@ from helios_desktop.core.cluster.state import (
 )
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.event import Event, StoredFact, restore_fact, store_fact
+from helios_desktop.core.model.legacy_incident import upgraded_incident
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.sources.registry import SOURCES
 
-FOLD_VERSION: Final = 70
+FOLD_VERSION: Final = 71
 """Raise this version whenever the same observations lead to another state, or the fields of the state change.
 
 Checkpoints of another version are created again from the observations, or else by `foreign_checkpoint.py`.
@@ -139,7 +140,12 @@ def restore(stored: bytes) -> ClusterState:
 
 def _upgrade_from_0_2_0(state: object) -> None:
     """Change the decoded JSON of a state of 0.2.0 to the present layout, in place. Any other JSON stays as it is."""
-    observers = state.get("observers") if isinstance(state, dict) else None
+    if not isinstance(state, dict) or "recent_findings" in state:
+        return
+    state["recent_findings"] = []
+    if isinstance(incidents := state.get("open_incidents"), list):
+        state["open_incidents"] = list(map(upgraded_incident, incidents))
+    observers = state.get("observers")
     for observer in observers.values() if isinstance(observers, dict) else ():
         if isinstance(observer, dict) and "phase" in observer:
             for key, part in (("connection", ConnectionState), ("traffic", Traffic), ("freshness", Freshness)):

@@ -1,6 +1,7 @@
 """Sums up the findings: the level of the cluster, its headline, and what that means for writes."""
 
 from collections.abc import Sequence
+from itertools import product
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
@@ -93,24 +94,21 @@ def sum_up_connections(state: ClusterState) -> ClusterHealth:
 
 
 def headline_incident(state: ClusterState, health: ClusterHealth) -> Incident | None:
-    """Return the open incident of the most important problem, or of its cause."""
-    lasting = [incident for incident in state.open_incidents if incident.back_ns is None]
-    for finding in health.findings:
-        if finding.level is not Health.HEALTHY and (
-            same := [incident for incident in lasting if incident.cause == finding.cause]
-        ):
-            return max(same, key=lambda incident: len({*incident.nodes} & {*finding.nodes}))
-    is_wrong = health.level in (Health.DEGRADED, Health.CRITICAL)
-    return max(lasting, key=lambda incident: (incident.severity, incident.since_ns), default=None) if is_wrong else None
+    """Return the open incident of the most important problem."""
+    problems = (finding for finding in health.findings if finding.level is not Health.HEALTHY)
+    for finding, incident in product(problems, reversed(state.open_incidents)):
+        if any(span.is_lasting and span.cause == finding.cause for span in incident.spans):
+            return incident
+    return None
 
 
 def headline_since_ns(state: ClusterState, health: ClusterHealth) -> int | None:
-    """Return when the incident began that the headline names, so that it has one duration; or else the level."""
+    """Return when the fault began that the headline names, so that it has one duration; or else the level."""
     if health.is_partial:
         return None  # the member may have had its role for much longer than the monitor has watched
-    incident = headline_incident(state, health)
-    named = (finding.cause for finding in health.findings if finding.headline == health.headline)
-    return incident.since_ns if incident is not None and incident.cause in named else health.since_ns
+    named = {finding.cause for finding in health.findings[:1] if finding.level is not Health.HEALTHY}
+    lasting = (fault for incident in state.open_incidents for fault in incident.faults if fault.until_ns is None)
+    return min((fault.since_ns for fault in lasting if fault.cause in named), default=health.since_ns)
 
 
 def find_blind_spot(evidence: Evidence) -> str:
@@ -165,10 +163,8 @@ def _writes_text(facts: Facts, tolerance: int | None) -> str:
 
 def _may_go_on(incident: Incident, facts: Facts) -> bool:
     """Return whether an incident has no finding only because the reports that showed it are missing."""
-    rule = RULES.get(incident.cause)
-    if rule is None or incident.back_ns is not None or incident.severity <= Severity.NOTICE:
-        return False
-    return not all(rule.can_see(facts, node) for node in incident.nodes if node in facts.members)
+    spans = (span for span in incident.spans if span.is_lasting and span.severity > Severity.NOTICE)
+    return not all(RULES[span.cause].is_visible(facts, span.node) for span in spans if span.cause in RULES)
 
 
 def _without_logged_problem(facts: Facts) -> Summary:

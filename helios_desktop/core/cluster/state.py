@@ -15,7 +15,7 @@ from msgspec import Struct
 from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import ClusterHealth, Reachability
-from helios_desktop.core.model.incident import Incident, Outage
+from helios_desktop.core.model.incident import Incident, Outage, Span
 from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, Diagnosis, Observation, Phase
 from helios_desktop.core.model.report import Capabilities, ListedMember, MemberReport, Role, Sourced
@@ -350,7 +350,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     pending_events:   the last events that another report may complete
     data_losses:      those of the last minutes
     open_incidents:   the incidents that are not resolved yet
-    recent_incidents: those that were resolved lately, and continue if they come back
+    recent_findings:  the last finding of each rule about each member, for `Facts.recent`
     last_tick:        ticks come once per second, so missing seconds mean that the monitor was suspended
     logged_until_ns:  the time before this is known only from logs; None if the monitor did not begin with them
     """
@@ -372,7 +372,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     pending_events: Mapping[PendingKey, PendingEvent] = MappingProxyType({})
     data_losses: tuple[Sourced[DataLoss], ...] = ()
     open_incidents: tuple[Incident, ...] = ()
-    recent_incidents: tuple[Incident, ...] = ()
+    recent_findings: tuple[Span, ...] = ()
     last_tick: Observation | None = None
     logged_until_ns: int | None = None
 

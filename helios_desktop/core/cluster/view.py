@@ -5,6 +5,7 @@ headline, and at a tick the incidents.
 """
 
 from collections.abc import Iterator, Sequence
+from itertools import groupby
 from typing import Final
 
 from msgspec.structs import replace
@@ -67,10 +68,9 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
         )
     elif old.started_ns is None and new.started_ns is not None:
         # The member was lost before the monitor first reached it, so there is no earlier uptime to compare with.
-        for incident in state.open_incidents:
-            is_lost = incident.cause in ("unreachable", "stopped") and new.node in incident.nodes
-            if is_lost and incident.since_ns < new.started_ns.value:
-                state = _with_restart(state, MemberChange("restarted", new.node or "", incident.since_ns, state.now_ns))
+        for span in state.recent_findings:
+            if span.is_lost and span.node == new.node and span.since_ns < new.started_ns.value:
+                state = _with_restart(state, MemberChange("restarted", span.node, span.since_ns, state.now_ns))
     has_status = new.status is not old.status and new.status is not None
     if has_status and not after.capabilities.has_hindsight:
         state = suspect_data_loss(state, before, after)
@@ -188,12 +188,13 @@ def update_view(state: ClusterState, observation: Observation) -> Step:
         nodes=collect_nodes(evidence, leadership.leader, members),
     )
     facts = Facts(state, evidence, leadership, members, verdict)
-    health = _health(facts, _apply_rules(facts))
+    findings = _apply_rules(facts)
+    health = _health(facts, _merged(findings))
     role_spans = update_role_spans(state.role_spans, health, state.nodes, state.now_ns)
     state = replace(state, health=health, role_spans=role_spans)
     events = [*_leader_events(before, state, observation), *_member_events(before, state, observation)]
     if is_tick:
-        state, found = update_incidents(state, facts, observation)
+        state, found = update_incidents(state, facts, findings, observation)
         events += found
     return state, events
 
@@ -276,10 +277,15 @@ def _apply_rules(facts: Facts) -> list[Finding]:
             continue
         for found in rule.find(facts, explained):
             findings.append(found)
-            if (rule.scope is Scope.CAUSE or rule.is_planned) and found.level is not Health.HEALTHY:
+            if rule.scope is Scope.CAUSE and not rule.is_permanent and found.level is not Health.HEALTHY:
                 # Planned work only explains why a member is down.
                 explained.update(node for node in found.nodes if not rule.is_planned or _is_lost(facts, node))
     return findings
+
+
+def _merged(findings: Sequence[Finding]) -> list[Finding]:
+    by_rule = groupby(findings, lambda finding: finding.cause)
+    return [finding for cause, alike in by_rule for finding in RULES[cause].merge(alike)]
 
 
 def _is_lost(facts: Facts, node: str) -> bool:

@@ -107,12 +107,11 @@ def lane(
             since_ns, until_ns = max(role.since_ns, session.since_ns), role.until_ns
             kind, name = role.role.value, session.end.role_text(role.role)
             if role.reachability in LOST:
-                causes = (
-                    incident.incident
-                    for incident in own
-                    if incident.incident.since_ns < until_ns and incident.end_ns > since_ns
-                )
-                kind, name = "lost", next((incident.cause_text for incident in causes), role.reachability.value)
+                during = (reported.incident for reported in own if reported.end_ns > since_ns)
+                causes = [
+                    fault.cause_text for incident in during for fault in incident.faults_of(node, since_ns, until_ns)
+                ]
+                kind, name = "lost", next(reversed(causes), role.reachability.value)
             elif kind == "leader" and role.term is not None:
                 name = f"leader, term {role.term}"
             if min(until_ns, span[1]) > max(since_ns, span[0]):
@@ -431,8 +430,10 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
     nodes = sorted({node for session in summary.sessions for node in session.end.members})
     lanes = [(node, lane(node, summary.sessions, summary.incidents, span, clock)) for node in nodes[:MAX_LANES]]
     for node, bars in lanes:
-        if story is not None and node in story.incident.nodes and all(bar.kind != "lost" for bar in bars):
-            add_bar(bars, "affected", story.span_ns, span, clock, story.label)
+        if story is not None and all(bar.kind != "lost" for bar in bars):
+            for fault in story.incident.faults_of(node, *span):
+                during_ns = fault.since_ns, fault.until_ns or story.span_ns[1]
+                add_bar(bars, "affected", during_ns, span, clock, fault.cause_text)
     colours, during = member_colours(nodes), None if story is None else story.span_ns
     if summary.end.has_hindsight:  # without graphs, nothing else would show the outages
         stops = [bar for bar in _shades(summary, span, clock) if bar.kind == "stop"]

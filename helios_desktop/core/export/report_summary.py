@@ -82,7 +82,7 @@ class RangeSummary:
     @property
     def outages(self) -> list[Outage]:
         """The outages that the incidents store, the longest first."""
-        found = dict.fromkeys(row.incident.outage for row in self.incidents if row.incident.outage is not None)
+        found = dict.fromkeys(outage for row in self.incidents for outage in row.incident.outages)
         return sorted(found, key=lambda outage: (outage.shortest_ns, outage.longest_ns or 0), reverse=True)
 
     @property
@@ -114,7 +114,7 @@ def read_summary(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan
 def importance(reported_incident: ReportedIncident) -> tuple[int, int, int, Severity]:
     """Sort key: danger to the data, then the length of the outage, then the severity."""
     incident, outage = reported_incident.incident, reported_incident.incident.outage
-    is_about_data = incident.cause in _DATA_TITLES and (incident.cause != "data_lost" or not incident.nodes)
+    is_about_data = incident.cause in _DATA_TITLES and (incident.cause != "data_lost" or not incident.main.node)
     danger = len(_DATA_TITLES) - list(_DATA_TITLES).index(incident.cause) if is_about_data else 0
     lengths_ns = (-1, -1) if outage is None else (outage.shortest_ns, outage.longest_ns or 0)
     return danger, *lengths_ns, incident.severity
@@ -136,7 +136,7 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
     incident, more = main.incident, len(summary.incidents) - 1
     reason = [f"There were {len(summary.incidents)} incidents." if more else incident.sentence]
     if importance(main)[0]:
-        title = "Data may have been lost" if incident.is_probable else _DATA_TITLES[incident.cause]
+        title = "Data may have been lost" if incident.main.is_probable else _DATA_TITLES[incident.cause]
     elif incident.outage is not None:
         title = _capitalised(incident.outage.phrase) + incident.outage.among(len(summary.outages))
     elif any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
@@ -213,4 +213,4 @@ def _incident_line(incident: Incident) -> Line:
         more = incident.writes_text
     signs = {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}
     sign = signs.get(incident.severity, "back" if incident.new_leader is None else "leader")
-    return Line(incident.since_ns, sign, as_sentence(incident.summary(""), incident.node), more)
+    return Line(incident.since_ns, sign, as_sentence(incident.summary(""), *incident.nodes), more)

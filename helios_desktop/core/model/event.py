@@ -13,6 +13,7 @@ from msgspec import Struct
 from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.formatting import age_text, duration_text, plain_numbers
 from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.legacy_incident import upgraded_incident
 from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import plural
@@ -305,7 +306,8 @@ def restore_fact(stored: StoredFact) -> Fact:
     known: Any = _FACT_TYPES.get(stored.type)
     if known is None:
         raise msgspec.ValidationError(f"unknown type of event body: {stored.type!r}")
-    fact: Fact = msgspec.json.decode(stored.body, type=known)
+    body = _encode(upgraded_incident(msgspec.json.decode(stored.body))) if known is Incident else stored.body
+    fact: Fact = msgspec.json.decode(body, type=known)
     return fact
 
 

@@ -112,17 +112,17 @@ class MemberHealth(Struct, frozen=True, gc=False):
 
 
 class Finding(Struct, frozen=True, gc=False, kw_only=True):
-    """What a rule has found. The rule sets the fields up to `clues`; `Rule.find` adds the others.
+    """What a rule has found. The rule sets the fields up to `clues`; `Rule` adds the others.
 
     nodes:    the members that it is about; empty for the cluster
     text:     a sentence with the evidence
     level:    HEALTHY for a note, and for what is already over
     since_ns: when it began, or the time of the last report before that; None for now
+    until_ns: when the trouble ended, if it is only found afterwards
     detail:   what was measured, in a few words; value: the number in it
     severity: of its alert, if that does not follow from `level`
     lingers_ns: as in `Rule`, if it depends on what was found
     clues:    what its incident keeps as evidence; by default `text` and `evidence`
-    phrases:  see `Incident`
     label:    see `MemberHealth`
     """
 
@@ -131,6 +131,7 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     level: Health = Health.DEGRADED
     evidence: Observation | None = None
     since_ns: int | None = None
+    until_ns: int | None = None
     is_probable: bool = False
     detail: str = ""
     value: float | None = None
@@ -139,7 +140,6 @@ class Finding(Struct, frozen=True, gc=False, kw_only=True):
     clues: tuple[Clue, ...] = ()
     cause: str = ""
     headline: str = ""
-    phrases: tuple[str, str] = ("", "")
     label: str = ""
 
 

@@ -1,18 +1,25 @@
 """An incident: what happened, to which members, why, for how long, and whether it is over."""
 
+from collections.abc import Iterable
 from enum import StrEnum
-from typing import Final
+from typing import Annotated, Final, Self
 
-from msgspec import Struct
+from msgspec import Meta, Struct
+from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import duration_range_text, duration_text, length_text, plain_numbers
+from helios_desktop.core.model.formatting import duration_range_text, duration_text, plain_numbers
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 
 NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
+CALM_NS: Final = 30 * NS
+"""An incident closes after this time without trouble. A gateway can take that long to report a restart."""
+LOST_CLUE: Final = "lost"
+ELECTED_CLUE: Final = "elected"
+KEPT_RUNNING_CLUE: Final = "kept_running"
 FAILED_CLUE: Final = "slow_writes:failed"
 _UNKNOWN_DURATION: Final = "unknown duration"
 _CAUSE_WORDS: Final = {"disk_hangs": "hung disk", "data_differs": "different data"}
@@ -91,6 +98,20 @@ class Outage(Struct, frozen=True, gc=False):
         """Its duration for the end of a phrase: ` for 0.9 to 2.1 s`; "" if nothing is known about it."""
         return "" if self.text == _UNKNOWN_DURATION else f" for {self.text}"
 
+    @property
+    def range_s(self) -> list[float | None]:
+        """`shortest_ns` and `longest_ns` in seconds."""
+        return [self.shortest_ns / NS, None if self.longest_ns is None else self.longest_ns / NS]
+
+    def record(self) -> dict[str, object]:
+        """Return the JSON object. The outage lies between its two times."""
+        return {
+            "since": timestamp_or_none(self.began_ns[0]),
+            "until": timestamp_or_none(self.ended_ns),
+            "outage_s": self.range_s,
+            "proved": self.is_proved,
+        }
+
     def among(self, count: int) -> str:
         """Return what follows its phrase if it is the longest of `count` outages."""
         return f" ({'longest' if self.for_text else 'one'} of {count} interruptions)" if count > 1 else ""
@@ -112,7 +133,7 @@ class Outage(Struct, frozen=True, gc=False):
 
 
 class Ending(StrEnum):
-    """Why an incident is over."""
+    """Why a fault is over."""
 
     RECOVERED = "recovered"  # reports show that all is well again
     RESTARTED = "restarted"  # the same, from a new process
@@ -155,84 +176,243 @@ class Clue(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
         return self.kind.partition(":")[0]
 
 
-class Incident(Struct, frozen=True, gc=False, kw_only=True):
-    """`incident`, `outage` and `incident_*`: events that belong together, in one sentence.
+class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
+    """The time for which a rule has found the same about one member, or about the cluster if `node` is ""."""
 
-    subject:      its first member, or its first cause. It never changes, and two open incidents never have the same
-    cause:        the name of the rule that explains it best. It can become clearer while the incident lasts
-    nodes:        the affected members, sorted; empty for the cluster
-    since_ns:     when it began, or the time of the last report before that. It never changes
-    until_ns:     when it was over; None while it lasts
-    phrases:      the rule's words for the present and the past, with `{duration}` in place of a duration
-    severity:     the highest so far. Planned work and notes are a NOTICE, and get no alert
-    is_probable:  another cause would look the same
-    is_planned:   it looks like maintenance
-    was_leader:   one of `nodes` was leader when it began
-    new_leader:   the member that took over
-    outage:       the longest time without writes that belongs to it; outages: how many there were
-    votes:        the fewest votes that were left while it lasted, until a member of a later incident was lost
-    wrote:        writes were seen while it lasted
-    detail:       what was measured, such as `p99 WAL fsync up to 480 ms`; value: the number in it, if it has one
-    times:        how often it came back soon after it seemed to be over, plus one
-    back_ns:      while it is open: since when it has seemed to be over
-    lingers_ns:   for how long its cause is still found after it is over
-    is_begin_seen: False if `since_ns` is only when it was first seen, so that it may be older
-    slow_s, unknown_s: for how many seconds writes were slow, and for how many it is unknown whether they worked
-    saw_outage:   writes were stopped while it lasted, also if that belongs to another incident
-    is_logged:    it is known from logs, and not from a monitor
-    clues:        what was observed, oldest first
+    cause: str
+    node: str = ""
+    severity: Severity = Severity.WARNING
+    is_probable: bool = False
+    is_lost: bool = False
+    """The member took no part in the cluster."""
+    is_past: bool = False
+    """The trouble was found when it was already over, as a restart is by the next uptime."""
+
+    since_ns: int
+    """When the trouble began, according to its rule."""
+    until_ns: int
+    """Until when the trouble is known to have lasted; at least `since_ns`."""
+    found_ns: int
+    last_ns: int
+    """The first and the last tick at which the rule fired."""
+    held_s: float = 0
+    """For how long the rule was seen to fire. Time in which the monitor slept hardly counts."""
+    lingers_ns: int = 0
+    """For how long the rule keeps firing after the trouble."""
+
+    is_open: bool = True
+    """No report has shown the end yet. A span that is not open never changes."""
+    is_begin_seen: bool = True
+    is_end_seen: bool = True
+    ending: Ending = Ending.RECOVERED
+    was_leader: bool = False
+    detail: str = ""
+    value: float | None = None
+
+    @property
+    def key(self) -> tuple[object, ...]:
+        """A finding with the same key continues an open span."""
+        return self.cause, self.node, self.severity, self.is_probable, self.is_lost, self.is_past
+
+    @property
+    def is_lasting(self) -> bool:
+        """Whether the trouble goes on, as far as is known."""
+        return self.is_open and not self.is_past
+
+
+class Fault(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
+    """What was wrong with one member, or with the cluster if `node` is "": the spans of a cause and of its symptoms.
+
+    cause:         the name of a rule. A recording can name a rule that this version does not have
+    since_ns:      when the fault began, or the time of the last report before that
+    until_ns:      when the fault was over; None, like `ending`, while it lasts
+    is_probable:   another cause would look the same
+    is_past:       the fault was only found afterwards, so it began at some time between `since_ns` and `until_ns`
+    is_begin_seen, is_end_seen: False if the monitor did not watch at that end, so that the fault can have been longer
+    detail:        what was measured, such as `p99 WAL fsync up to 480 ms`; value: the number in that
     """
 
-    subject: str
     cause: str
-    nodes: tuple[str, ...] = ()
+    node: str = ""
     since_ns: int
     until_ns: int | None = None
-    phrases: tuple[str, str]
     severity: Severity = Severity.WARNING
     ending: Ending | None = None
     is_probable: bool = False
-    is_planned: bool = False
+    is_past: bool = False
+    is_begin_seen: bool = True
+    is_end_seen: bool = True
     was_leader: bool = False
-    new_leader: str | None = None
-    outage: Outage | None = None
-    outages: int = 0
-    votes: Votes | None = None
-    wrote: bool = False
     detail: str = ""
     value: float | None = None
-    times: int = 1
-    back_ns: int | None = None
-    lingers_ns: int = 0
-    is_begin_seen: bool = True
+
+    @property
+    def weight(self) -> tuple[bool, Severity, bool, int]:
+        """Orders faults: by whether they still need attention, by severity, by lasting damage, and by length."""
+        is_pressing = self.until_ns is None and self.severity > Severity.NOTICE
+        return is_pressing, self.severity, self.ending is Ending.EXPIRED, (self.until_ns or 0) - self.since_ns
+
+    @property
+    def cause_text(self) -> str:
+        """The cause in a few words, such as `probably frozen`."""
+        cause = _CAUSE_WORDS.get(self.cause) or self.cause.replace("_", " ")
+        return f"probably {cause}" if self.is_probable else cause
+
+    def record(self) -> dict[str, object]:
+        """Return the JSON object."""
+        return {
+            "node_id": self.node or None,
+            "cause": self.cause,
+            "probable": self.is_probable,
+            "since": timestamp_or_none(self.since_ns),
+            "until": timestamp_or_none(self.until_ns),
+            "detail": plain_numbers(self.detail) or None,
+        }
+
+
+class Title(Struct, frozen=True, gc=False):
+    """The faults of an incident in one phrase, such as `n1 was stopped, then n2 was frozen`.
+
+    present: for an incident that lasts; past: for any other; timed: `past` with the duration of each part
+    has_duration: False for a mere moment, and for an outage, whose duration is a range
+    """
+
+    present: str = ""
+    past: str = ""
+    timed: str = ""
+    has_duration: bool = True
+
+
+class Incident(Struct, frozen=True, gc=False, kw_only=True):
+    """`incident`, `outage` and `incident_*`: one unbroken period of bad health. A closed incident never changes."""
+
+    subject: str
+    """Its topic, with a suffix if another open incident has the same."""
+    opened_ns: int
+    is_closed: bool = False
+    is_logged: bool = False
+    """The incident is known from logs, and not from a monitor."""
+
+    # What was observed. It is only ever added to.
+    active_ns: int = 0
+    """The last tick with an open span or outage."""
+    spans: tuple[Span, ...] = ()
+    outages: tuple[Outage, ...] = ()
+    """Oldest first. No other incident has the same."""
+    clues: tuple[Clue, ...] = ()
+    new_leader: str | None = None
+    """The last leader, if a member had a fault and the leader has changed."""
+    votes: Votes | None = None
+    """The fewest that were left."""
+    wrote: bool = False
     slow_s: int = 0
     unknown_s: int = 0
+    """Whether writes were seen; for how many seconds they were slow; and for how many nothing was known of them."""
     saw_outage: bool = False
-    is_logged: bool = False
-    clues: tuple[Clue, ...] = ()
+    """Writes were stopped meanwhile, even if that belongs to another incident."""
+
+    # What follows from the spans. It is stored, so that a later version shows the incident as it was recorded.
+    faults: Annotated[tuple[Fault, ...], Meta(min_length=1)]
+    """In the order in which they began."""
+    title: Title = Title()
+    is_planned: bool = False
+    """All faults look like maintenance."""
 
     @property
     def key(self) -> tuple[str, int]:
-        """Identifies it in all its events. One that was resolved can continue, for example in a crash loop."""
-        return self.subject, self.since_ns
+        """Identifies the incident in all its events."""
+        return self.subject, self.opened_ns
+
+    @property
+    def main(self) -> Fault:
+        """The fault that matters most."""
+        return max(self.faults, key=lambda fault: fault.weight)
+
+    @property
+    def cause(self) -> str:
+        """The cause of the main fault. Other members can have other causes."""
+        return self.main.cause
+
+    @property
+    def nodes(self) -> tuple[str, ...]:
+        """The members of all faults, sorted."""
+        return nodes_of(self.faults)
 
     @property
     def node(self) -> str:
-        """The first affected member; "" for the cluster."""
-        return self.nodes[0] if self.nodes else ""
+        """The first of `nodes`; "" for the cluster."""
+        return next(iter(self.nodes), "")
+
+    def alike(self, fault: Fault) -> list[Fault]:
+        """Return the faults with the same cause that last, or are over, as that fault is."""
+        same = (other for other in self.faults if other.cause == fault.cause)
+        return [other for other in same if (other.until_ns is None) == (fault.until_ns is None)]
+
+    @property
+    def severity(self) -> Severity:
+        """The highest so far. Planned work and notes are a NOTICE, and get no alert."""
+        return max([*(fault.severity for fault in self.faults), *(span.severity for span in self.spans)])
+
+    @property
+    def since_ns(self) -> int:
+        """When the first fault or outage began. This can be corrected while the incident is open."""
+        return min([self.faults[0].since_ns, *(outage.began_ns[1] for outage in self.outages[:1])])
+
+    @property
+    def is_begin_seen(self) -> bool:
+        """False if `since_ns` is only when the trouble was first seen."""
+        return self.faults[0].is_begin_seen
 
     @property
     def over_ns(self) -> int | None:
-        """When it was over, or since when it has seemed to be; None while it lasts."""
-        return self.until_ns or self.back_ns
+        """When the last fault or outage ended; None while any trouble lasts."""
+        ends_ns = [*(fault.until_ns for fault in self.faults), *(outage.ended_ns for outage in self.outages)]
+        if not self.is_closed and (None in ends_ns or any(span.is_lasting for span in self.spans)):
+            return None
+        return max(filter(None, ends_ns), default=self.since_ns)
+
+    @property
+    def until_ns(self) -> int | None:
+        """`over_ns` of a closed incident; otherwise None."""
+        return self.over_ns if self.is_closed else None
+
+    @property
+    def back_ns(self) -> int | None:
+        """`over_ns` of an open incident, which only seems to be over; otherwise None."""
+        return None if self.is_closed else self.over_ns
+
+    @property
+    def ending(self) -> Ending | None:
+        """How the last fault ended; None while the incident is open."""
+        return max(self.faults, key=lambda fault: fault.until_ns or 0).ending if self.is_closed else None
+
+    @property
+    def outage(self) -> Outage | None:
+        """The outage that lasts, or else the longest."""
+        return max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
 
     def lasted_until_ns(self, found_ns: int) -> int:
-        """Return when it was over, or else until when it certainly lasted if it was still found at `found_ns`."""
-        return max(self.since_ns, self.over_ns or found_ns - self.lingers_ns)
+        """Return when the incident was over, or else until when it lasted if its rules still fired at `found_ns`."""
+        lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
+        return max(self.since_ns, self.over_ns or found_ns - lingers_ns)
+
+    def cut_off(self, found_ns: int) -> Self:
+        """Return the incident as closed, for a recording that stopped at `found_ns`. What lasted has an unseen end."""
+        until_ns = self.lasted_until_ns(found_ns)
+        faults = (
+            fault if fault.until_ns else replace(fault, until_ns=max(fault.since_ns, until_ns), is_end_seen=False)
+            for fault in self.faults
+        )
+        return replace(self, is_closed=True, faults=tuple(faults))
+
+    def faults_of(self, node: str, since_ns: int, until_ns: int) -> list[Fault]:
+        """Return the faults that a member had within a time."""
+        own = (fault for fault in self.faults if fault.node == node)
+        return [fault for fault in own if fault.since_ns < until_ns and since_ns < (fault.until_ns or until_ns)]
 
     @property
     def is_countdown(self) -> bool:
-        """Whether its sentence says how much time is left. Its own duration beside that would only confuse."""
+        """Whether the title says how much time is left. A duration beside that would only confuse."""
         return self.cause == "certificate"
 
     @property
@@ -242,64 +422,66 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def writes_text(self) -> str:
-        """What it meant for writes apart from its own outage, as a sentence; "" if that is unknown."""
-        if self.saw_outage and self.outage is None:
+        """What happened to writes apart from `outages`, as a sentence; "" if that is unknown."""
+        if self.saw_outage and not self.outages:
             return "Writes were stopped for part of the time."
         if self.slow_s >= NOTICEABLE_S:
             return "Writes were slow or failed." if self.has_failed_writes else "Writes were slow."
-        is_proved = self.wrote and self.outage is None and self.unknown_s < NOTICEABLE_S and self.new_leader is None
+        is_proved = self.wrote and not self.outages and self.unknown_s < NOTICEABLE_S and self.new_leader is None
         return "Writes continued." if is_proved and self.is_begin_seen else ""
 
     @property
-    def cause_text(self) -> str:
-        """The cause in a few words, such as `probably frozen`."""
-        cause = _CAUSE_WORDS.get(self.cause) or self.cause.replace("_", " ")
-        return f"probably {cause}" if self.is_probable else cause
-
-    @property
     def sentence(self) -> str:
-        """What happened, without its own duration."""
-        return as_sentence(self.text(), self.node)
+        """`text` as a sentence."""
+        return as_sentence(self.text(), *self.nodes)
 
     def summary(self, _event_type: str) -> str:
-        """Return what happened, with its duration if it is over."""
-        until_ns = self.until_ns or self.since_ns
-        word = "for" if self.times == 1 else "on and off for"
-        word += " at least" if self.is_logged and not self.is_begin_seen else ""
-        return self.text(f" {word} {length_text(self.since_ns, until_ns)}" if until_ns - self.since_ns >= NS else "")
+        """Return `text`, with the durations of the faults if the incident is closed."""
+        return "; ".join(filter(None, self.clauses(self.title.timed))) if self.is_closed else self.text()
 
-    def text(self, duration: str = "") -> str:
-        """Return the summary with this duration."""
-        is_over = self.until_ns is not None or self.back_ns is not None
-        parts = [self.phrases[is_over].replace("{duration}", duration)]
-        if self.ending is Ending.REMOVED:
-            parts[0] += ", until it was removed" if len(self.nodes) == 1 else ", until they were removed"
-        if self.new_leader not in (None, *self.nodes):
-            parts.append(f"{self.new_leader} took over")
-        if (outage := self.outage) is not None and outage.ended_ns is not None:
-            phrase = outage.leaderless_phrase if self.is_logged and outage.is_leaderless else outage.phrase
-            if phrase.startswith("writes were refused") and parts[-1].endswith(" blocked writes"):
-                phrase = parts[-1] + outage.for_text
-            parts = [part for part in parts if not phrase.startswith(part)]
-            parts.append(phrase + outage.among(self.outages))
-        return "; ".join(parts)
+    def text(self) -> str:
+        """Return what happened, who took over, and for how long writes were stopped."""
+        return "; ".join(filter(None, self.clauses(self.title.present if self.over_ns is None else self.title.past)))
+
+    def clauses(self, title: str) -> tuple[str, str]:
+        """Return a form of the title with the new leader; and the longest outage if that is over, or else ""."""
+        if len({fault.until_ns is None for fault in self.faults}) > 1:
+            return title, ""  # the effects of an earlier fault would seem to be those of the present fault
+        is_clear = self.new_leader not in (None, *self.nodes) and self.faults[-1].cause == self.faults[0].cause
+        what = f"{title}; {self.new_leader} took over" if is_clear else title
+        outage = self.outage
+        if outage is None or outage.ended_ns is None:
+            return what, ""
+        among = outage.among(len(self.outages))
+        if not (self.is_logged and outage.is_leaderless):
+            return what, outage.phrase + among
+        if all(fault.cause == "no_leader" for fault in self.faults):
+            return outage.leaderless_phrase + among, ""
+        return what, outage.leaderless_phrase + among
 
     def record(self) -> dict[str, object]:
         """Return the JSON object."""
-        outage, votes = self.outage, self.votes
-        longest_ns = None if outage is None else outage.longest_ns
+        main, outage, votes, ending = self.main, self.outage, self.votes, self.ending
         return {
-            "cause": self.cause,
+            "id": f"{self.subject}-{self.opened_ns // NS}",
+            "cause": main.cause,
             "node_ids": list(self.nodes),
             "since": timestamp_or_none(self.since_ns),
             "until": timestamp_or_none(self.until_ns),
-            "ending": None if self.ending is None else self.ending.value,
-            "probable": self.is_probable,
+            "ending": None if ending is None else ending.value,
+            "probable": main.is_probable,
             "planned": self.is_planned,
             "new_leader": self.new_leader,
-            "outage_s": outage and [outage.shortest_ns / NS, None if longest_ns is None else longest_ns / NS],
+            "outage_s": outage and outage.range_s,
             "outage_proved": outage and outage.is_proved,
             "votes": votes and {"left": votes.left, "voters": votes.voters, "quorum": votes.quorum},
-            "detail": plain_numbers(self.detail) or None,
-            "value": self.value,
+            "detail": plain_numbers(main.detail) or None,
+            "value": main.value,
+            "faults": [fault.record() for fault in self.faults],
+            "outages": [outage.record() for outage in self.outages],
         }
+
+
+def nodes_of(faults: Iterable[Fault]) -> tuple[str, ...]:
+    """Return the members of the faults, sorted."""
+    return tuple(sorted({fault.node for fault in faults} - {""}))

@@ -6,9 +6,9 @@ from typing import Final
 _MAX_NAMES: Final = 4
 
 
-def as_sentence(phrase: str, name: str = "") -> str:
-    """Return a phrase as a sentence. If it begins with `name`, that keeps its first letter."""
-    return (phrase if name and phrase.startswith(name) else phrase[:1].upper() + phrase[1:]) + "."
+def as_sentence(phrase: str, *names: str) -> str:
+    """Return a phrase as a sentence. A name at its beginning keeps its first letter."""
+    return (phrase if phrase.startswith(tuple(filter(None, names))) else phrase[:1].upper() + phrase[1:]) + "."
 
 
 def names_text(names: Sequence[str], conjunction: str = "and") -> str:

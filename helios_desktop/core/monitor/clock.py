@@ -33,7 +33,7 @@ def _elapsed_ns() -> Callable[[], int]:
 DURATIONS: Final = frozenset(
     {
         *("by_ns", "contact_timeout_ns", "new_uptime_ns", "offset_error_ns", "old_uptime_ns", "rtt_ns"),
-        *("status_period_ns", "uptime_ns"),
+        *("lingers_ns", "status_period_ns", "uptime_ns"),
     }
 )
 """Fields in nanoseconds that are not times. Every other field whose name ends in `_ns` is a time."""

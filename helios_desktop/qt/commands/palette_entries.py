@@ -219,9 +219,9 @@ def incident_entries(
     """Yield an entry for each of the latest incidents, newest first."""
     for incident in sorted(incidents, key=lambda incident: -incident.since_ns)[:_MAX_INCIDENTS]:
         yield PaletteEntry(
-            f"incident.{incident.subject}.{incident.since_ns}",
+            f"incident.{incident.subject}.{incident.opened_ns}",
             # In the past tense, because its end may be missing from the recording. The panel says whether it lasts.
-            shorten(as_sentence(incident.phrases[1].replace("{duration}", ""), incident.node).removesuffix(".")),
+            shorten(as_sentence(incident.title.past, *incident.nodes).removesuffix(".")),
             "Incidents",
             partial(show, incident),
             date_time_text(incident.since_ns, style, with_zone=True),

@@ -152,8 +152,10 @@ class Lanes:
 
     def _paint_cause(self, painter: QPainter, look: Look, node: str) -> Iterator[Caption]:
         focus, theme, height = self._focus, look.theme, look.measures.lane
-        if focus is not None and node in focus.nodes:
-            left, right = self._scale.clip(focus.since_ns), self._scale.clip(focus.over_ns or self._end_ns)
+        if focus is None:
+            return
+        for fault in (fault for fault in focus.faults if fault.node == node):
+            left, right = self._scale.clip(fault.since_ns), self._scale.clip(fault.until_ns or self._end_ns)
             fill, colour = {
                 "cross": (theme.no_leader, theme.critical_text),
                 "warning": (theme.warning_band, theme.warning_text),
@@ -161,7 +163,7 @@ class Lanes:
             painter.fillRect(
                 QRectF(left, BELOW_LINE_PX - height + 1, max(_MIN_LOST_PX, right - left), height - 1), fill
             )
-            yield Caption(left, math.inf, (focus.cause_text,), colour, fill)
+            yield Caption(left, math.inf, (fault.cause_text,), colour, fill)
 
     def _paint_roles(self, painter: QPainter, theme: Theme, lane: Lane) -> Iterator[Caption]:
         for left, right, interval in boxes(lane.roles, self._scale, _precedence):
@@ -192,14 +194,13 @@ class Lanes:
                 continue
             left, right = self._scale.clip(since_ns), self._scale.clip(until_ns)
             draw_horizontal_line(painter, left, 0, max(_MIN_LOST_PX, right - left), theme.critical, 3)
-            causes = [
-                incident
+            causes = {
+                incident.key: fault.cause_text
                 for incident in self._incidents
-                if lane is not None and lane.node in incident.nodes and incident.since_ns < until_ns
-                if since_ns < (incident.until_ns or until_ns)
-            ]
-            if self._focus is None or self._focus.key not in (incident.key for incident in causes):
-                text = causes[-1].cause_text if causes else word
+                for fault in (incident.faults_of(lane.node, since_ns, until_ns) if lane else ())
+            }
+            if self._focus is None or self._focus.key not in causes:
+                text = next(reversed(causes.values()), word)
                 yield Caption(left, right if lane is None else math.inf, (text,), theme.critical_text, theme.background)
 
     def paint_name(

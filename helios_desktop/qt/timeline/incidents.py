@@ -5,10 +5,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from msgspec.structs import replace
-
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
@@ -146,12 +144,12 @@ def incident_entries(
             writes = state.health.writes_text
         else:
             # If recording stopped before its end, it lasted at least until then.
-            incident = replace(incident, until_ns=incident.lasted_until_ns(row.last_ns))
+            incident = incident.cut_off(row.last_ns)
             writes = incident.writes_text
         strong, outage = sentence_of_incident(incident)
         # A condition, such as a certificate that expires, lasts for days and causes none of the changes meanwhile.
         rule = RULES.get(incident.cause)
-        is_condition = rule is not None and rule.scope is Scope.CONDITION and incident.cause != "membership_change"
+        is_condition = rule is not None and rule.incident_topic != HEALTH
         # A restart is only noticed with the next uptime, which can be as late as the event that ends the incident.
         end_ns = _NO_END if is_lasting else max(incident.until_ns or 0, row.event.at_ns)
         yield Entry(
@@ -168,7 +166,7 @@ def incident_entries(
             is_lasting=is_lasting,
             is_at_least=not is_lasting
             and (row.incident.over_ns is None or (incident.is_logged and not incident.is_begin_seen)),
-            has_duration=(is_lasting and not incident.is_countdown) or has_duration(incident),
+            has_duration=(is_lasting and not incident.is_countdown) or incident.title.has_duration,
             span_ns=None if is_condition else (incident.since_ns - _SLACK_NS, end_ns),
         )
 
@@ -176,17 +174,12 @@ def incident_entries(
 def _took_over(sentence: str, incident: Incident) -> tuple[str, str] | None:
     """Return `…; node2 took over` and `after 0.9 to 1.3 s.`, if the election was all that stopped writes."""
     outage = incident.outage
-    if outage is None or incident.new_leader in (None, *incident.nodes) or incident.outages > 1:
+    if outage is None or incident.new_leader in (None, *incident.nodes) or len(incident.outages) > 1:
         return None
     is_short = 0 < outage.shortest_ns <= (outage.longest_ns or 0) <= _LONGEST_ELECTION_NS
     is_election = outage.is_leaderless and outage.is_proved and is_short
     when = f"after {outage.text}."
     return (sentence.removesuffix("."), when) if is_election else None
-
-
-def has_duration(incident: Incident) -> bool:
-    """Return whether an incident has a duration of its own. One that is nothing but its outage has none."""
-    return "{duration}" in incident.phrases[1]
 
 
 def _can_affect_writes(incident: Incident) -> bool:
@@ -196,15 +189,14 @@ def _can_affect_writes(incident: Incident) -> bool:
 
 def sentence_of_incident(incident: Incident) -> tuple[str, str]:
     """Return what happened, and how long writes were stopped by it if that is a clause of its own."""
-    what = replace(incident, outage=None)
-    _before, is_clause, outage = incident.text().partition(f"{what.text()}; ")
-    return (what.sentence, as_sentence(outage)) if is_clause else (incident.sentence, "")
+    what, outage = incident.clauses(incident.title.present if incident.over_ns is None else incident.title.past)
+    return as_sentence(what, *incident.nodes), outage and as_sentence(outage)
 
 
 def explains_gap(entry: Entry, since_ns: int, until_ns: int | None) -> bool:
     """Return whether the row says that no member ran in this time, so that there could be no data."""
     incident, span_ns = entry.incident, entry.span_ns
-    if incident is None or span_ns is None or incident.cause != "stopped" or incident.is_probable:
+    if incident is None or span_ns is None or incident.cause != "stopped" or incident.main.is_probable:
         return False
     is_within = span_ns[0] <= since_ns and (until_ns or _NO_END) <= span_ns[1]
     return is_within and incident.votes is not None and not incident.votes.left

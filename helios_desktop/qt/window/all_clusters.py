@@ -27,7 +27,6 @@ from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.icons import draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
-from helios_desktop.qt.timeline.incidents import has_duration
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
 from helios_desktop.qt.widgets.labels import make_label, show_tip
@@ -230,7 +229,7 @@ class IncidentButton(RowButton):
         colour = theme.text_tertiary if is_over else lasting_colour(symbol, theme)
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
         draw_text(painter, QPointF(168, middle), opened.shown_config.name, theme.text_secondary, width=88)
-        is_timed = has_duration(incident) or not (is_over or incident.is_countdown)
+        is_timed = incident.title.has_duration or not (is_over or incident.is_countdown)
         duration = "" if until_ns - incident.since_ns < NS or not is_timed else length_text(incident.since_ns, until_ns)
         right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
         draw_text(painter, QPointF(264, middle), self.text(), theme.text, weight=MEDIUM, width=right - 280)

@@ -188,8 +188,8 @@ class IncidentController:
             excess_ns = max(0, range_ns[1] - max(replay.last_ns, story.span_ns[1]) - NS)
             range_ns = range_ns[0] - excess_ns, range_ns[1] - excess_ns
         incident = story.incident
-        if self._is_past and self._last_ns and incident.lingers_ns and incident.over_ns is None:
-            incident = replace(incident, back_ns=story.span_ns[1])  # so that its lane is as long as its title says
+        if self._is_past and self._last_ns and incident.over_ns is None:
+            incident = incident.cut_off(self._last_ns)  # so that its lane is as long as its title says
         return IncidentFocus(incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
 
     def _latest(self, incident: Incident) -> Incident:

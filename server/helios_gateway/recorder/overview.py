@@ -7,8 +7,6 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
-from msgspec.structs import replace
-
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.incidents import advice
@@ -146,7 +144,7 @@ def _describe_incident(row: IncidentRow, *, is_open: bool) -> dict[str, Any]:
 
 def _in_the_past(row: IncidentRow) -> str:
     """Return the sentence of an incident whose end was not recorded. It does not last any more."""
-    return replace(row.incident, back_ns=row.last_ns).sentence
+    return row.incident.cut_off(row.last_ns).sentence
 
 
 def _steps(row: IncidentRow, state: ClusterState, *, is_open: bool) -> _Steps:

@@ -10,7 +10,7 @@ from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, check
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Writes
-from helios_desktop.core.model.incident import Incident
+from tests.core.cluster.incidents.builders import incident_of
 from tests.core.cluster.scene import NS, STOPPED, three_live
 from tests.examples import examples
 
@@ -207,7 +207,7 @@ def test_lost_quorum_of_an_earlier_run_seems_over_while_one_member_is_still_down
 def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -> None:
     cluster = ClusterWithAlerts()
     cluster.wait(10)
-    expiring = Incident(subject="certificate", cause="certificate", nodes=("node3",), since_ns=0, phrases=("", ""))
+    expiring = incident_of(subject="certificate", cause="certificate", nodes=("node3",), since_ns=0)
     state = replace(cluster.scene.state, open_incidents=(expiring,))
     assert seems_over(("incident", "node3"), state)
     assert not seems_over(("incident", "certificate"), state)

@@ -6,10 +6,10 @@ from helios_desktop.core.alerts.alert import Condition
 from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
+from tests.core.cluster.incidents.builders import incident_of
 from tests.core.cluster.reporting import watched
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live
 
@@ -135,14 +135,14 @@ def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
 
 def with_incident(severity: Severity, back_ns: int | None = None) -> ClusterState:
     phrases = ("node3 is gone", "node3 was gone")
-    incident = Incident(
+    incident = incident_of(
         subject="node3",
         cause="stopped",
         nodes=("node3",),
         since_ns=0,
-        phrases=phrases,
         severity=severity,
-        back_ns=back_ns,
+        until_ns=back_ns,
+        is_closed=False,
     )
     return replace(watched(*THREE).state, open_incidents=(incident,))
 

@@ -31,7 +31,7 @@ def test_etcd_is_judged_the_same_although_all_other_fields_have_changed() -> Non
         whole.apply(observation)
         part.apply(observation)
     found, expected = (
-        (state.health.leader, [(one.cause, one.nodes) for one in (*state.open_incidents, *state.recent_incidents)])
+        (state.health.leader, [(one.cause, one.nodes) for one in state.open_incidents])
         for state in (part.state, whole.state)
     )
     assert found == expected

@@ -42,7 +42,7 @@ def test_error_is_an_event_and_changes_nothing() -> None:
     assert types(guide.frame(GATEWAY, "error", EXAMPLES["error"])) == ["error"]
     assert guide.observer(GATEWAY).report is before
     guide.run(60)
-    assert not guide.state.recent_incidents
+    assert not guide.state.recent_findings
     assert guide.node("node1").uptime_ns == 88_200 * NS
 
 

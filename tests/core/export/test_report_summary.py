@@ -6,15 +6,14 @@ from typing import Any
 import pytest
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, ObserverState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, headline, lines, read_summary
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import Clock
-from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Ending, Incident, Outage, Votes
 from helios_desktop.core.model.observation import tick
 from helios_desktop.core.model.report import Capabilities, ListedMember
+from tests.core.cluster.incidents.builders import incident_of
 
 NS = 1_000_000_000
 START_S = 1_800_000_000
@@ -29,13 +28,12 @@ def ns(second: float) -> int:
 
 def incident(cause: str, node: str, since_s: float, until_s: float | None = None, **more: Any) -> Incident:
     nodes = (node,) if node else ()
-    return Incident(
+    return incident_of(
         subject=node or cause,
         cause=cause,
         nodes=nodes,
         since_ns=ns(since_s),
         until_ns=None if until_s is None else ns(until_s),
-        phrases=RULES[cause].describe(Finding(nodes=nodes, text="")).phrases,
         **more,
     )
 

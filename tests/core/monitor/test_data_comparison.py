@@ -86,7 +86,7 @@ async def test_different_data_without_a_majority_is_critical_but_nothing_is_to_b
     assert "delete nothing" in await compare(cluster, a=[(6, 1)], b=[(7, 1)])
     assert cluster.state.health.headline == "Data differs between members"
     assert cluster.texts == ["data differs between members"]
-    assert [one.detail for one in cluster.state.open_incidents] == ["a / b at revision 10"]
+    assert [one.main.detail for one in cluster.state.open_incidents] == ["a / b at revision 10"]
     cluster.fail("b:1", Cause.TIMEOUT)
     cluster.connect("b:1")
     cluster.run(10)

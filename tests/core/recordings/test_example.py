@@ -9,7 +9,7 @@ from helios_desktop.core.recordings.saving import needs_rebuild
 
 def test_the_example_is_a_slow_disk_that_is_over(tmp_path: Path) -> None:
     incident = write_example(tmp_path / "example.helios")
-    assert (incident.cause, incident.is_probable) == ("slow_disk", False)
+    assert (incident.cause, incident.main.is_probable) == ("slow_disk", False)
     assert incident.until_ns is not None
     with opened(tmp_path / "example.helios") as reader:
         assert not needs_rebuild(reader)

@@ -73,7 +73,7 @@ def test_each_leader_is_known_at_its_time(stops: Path) -> None:
 def test_slow_disk_and_full_database_are_told(tmp_path: Path) -> None:
     path = imported("disk-and-quota", tmp_path)
     late, slow, full, defragmented = found = incidents(path)
-    assert [(one.cause, one.nodes, one.is_probable, one.new_leader) for one in found] == [
+    assert [(one.cause, one.nodes, one.main.is_probable, one.new_leader) for one in found] == [
         ("slow_disk", ("cp1",), True, None),
         ("slow_disk", ("cp1",), False, "cp2"),
         ("no_space", (), False, None),

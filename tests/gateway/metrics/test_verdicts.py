@@ -12,12 +12,12 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
-from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
 from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.metrics.prometheus import Exposition
 from helios_gateway.metrics.verdicts import DESCRIPTIONS
 from helios_gateway.readiness import Check, ClusterReadiness
+from tests.core.cluster.incidents.builders import incident_of
 from tests.programs import find_server, missing, skip_unless_ci
 
 ROOT: Final = Path(__file__).parents[3]
@@ -29,7 +29,7 @@ MEMBERS: Final = {
 HEALTH: Final = ClusterHealth(
     Health.DEGRADED, writes=Writes.WORKING, has_leader=True, term=7, tolerance=0, members=MEMBERS
 )
-STOPPED: Final = Incident(subject="b", cause="stopped", since_ns=1, phrases=("", ""), severity=Severity.WARNING)
+STOPPED: Final = incident_of(subject="b", cause="stopped", since_ns=1, severity=Severity.WARNING)
 DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEALTH, (STOPPED, STOPPED))
 
 

@@ -261,7 +261,7 @@ def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, 
         projection.apply(observation)
     state = projection.state
     commits = GraphRow(next(one.definition for one in drawn(panel).graphs if one.definition.is_low_bad))
-    (incident,) = (*state.open_incidents, *state.recent_incidents)
+    (incident,) = state.open_incidents
     scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
     period = Period(scale.since_ns, scale.until_ns, state, projection.series, ())
     studied = incident.since_ns / NS, (incident.over_ns or 0) / NS

@@ -42,6 +42,7 @@ from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duratio
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.change_text import change_text, incident_lines
+from tests.core.cluster.incidents.builders import incident_of
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks
@@ -60,13 +61,12 @@ def event(at_s: float, event_type: str, body: Fact, node: str = "node1") -> Even
 def incident(at_s: float, node: str = "node1", *, until_s: float | None = None) -> Event:
     """Return the incident of a node that was partitioned at that time."""
     until_ns = None if until_s is None else START_NS + round(until_s * NS)
-    body = Incident(
+    body = incident_of(
         subject=node,
         cause="partitioned",
         nodes=(node,),
         since_ns=START_NS + round(at_s * NS),
         until_ns=until_ns,
-        phrases=(f"{node} is partitioned{{duration}}", f"{node} was partitioned{{duration}}"),
         wrote=True,
     )
     return event(until_s or at_s, "incident" if until_ns is None else "incident_resolved", body, node)
@@ -214,7 +214,7 @@ def test_row_says_about_writes_only_what_was_observed(incidents: Incidents) -> N
 def test_duration_of_refused_writes_stays_in_its_sentence() -> None:
     outage = Outage((0, NS), 13 * NS, 14 * NS, is_refused=True)
     phrases = ("a full database blocks writes", "a full database blocked writes")
-    full = Incident(subject="no_space", cause="no_space", since_ns=0, until_ns=14 * NS, phrases=phrases, outage=outage)
+    full = incident_of(subject="no_space", cause="no_space", since_ns=0, until_ns=14 * NS, outage=outage)
     assert sentence_of_incident(full) == ("A full database blocked writes for 12.0 to 14.0\xa0s.", "")
 
 
@@ -446,7 +446,7 @@ def test_the_duration_of_a_past_incident_fits_its_times_in_whole_seconds() -> No
 
 
 def test_the_duration_stops_when_an_incident_seems_to_be_over_so_that_it_does_not_jump_back() -> None:
-    incident = Incident(subject="a", cause="stopped", since_ns=50 * NS, back_ns=70 * NS, phrases=("", ""))
+    incident = incident_of(subject="a", cause="stopped", since_ns=50 * NS, until_ns=70 * NS, is_closed=False)
     entry = Entry(("incident", 1), 50 * NS, None, "a was stopped.", incident=incident, is_lasting=True)
     assert entry_duration_text(entry, 77 * NS).split() == ["≈", "20", "s"]
 

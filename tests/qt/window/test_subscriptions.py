@@ -98,7 +98,7 @@ async def test_topic_that_is_off_disturbs_nothing_else(topic: Topic) -> None:
             alerts, began = check_alerts(alerts, find_conditions(monitor.state), made.story.now_ns)
             assert not began
     state = monitor.state
-    assert (state.health.level, state.gaps, state.blind_spans, state.recent_incidents) == (Health.HEALTHY, (), (), ())
+    assert (state.health.level, state.gaps, state.blind_spans, state.recent_findings) == (Health.HEALTHY, (), (), ())
     events = [monitor.log[number] for number in range(first, monitor.log.end)]
     assert [event.type for event in events if event.severity > Severity.INFO] == ["subscription"] * 2
     for key, own in (

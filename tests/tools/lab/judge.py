@@ -51,6 +51,7 @@ class SaidIncident:
     is_over: bool = False
     is_planned: bool = False
     outage: SaidOutage | None = None
+    faults: tuple[Claim, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -73,7 +74,7 @@ class Row:
     @property
     def claims(self) -> list[Claim]:
         """The causes of its findings and incidents."""
-        return [*self.findings, *(incident.claim for incident in self.incidents)]
+        return [*self.findings, *(claim for incident in self.incidents for claim in (incident.claim, *incident.faults))]
 
 
 @dataclass

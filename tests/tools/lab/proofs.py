@@ -23,7 +23,7 @@ from cryptography.hazmat.primitives.serialization import load_pem_private_key
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.incidents.advice import steps
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.incident import Incident
+from tests.core.cluster.incidents.builders import incident_of
 from tests.tools.lab.cluster import Lab, Member, issue
 from tests.tools.lab.machines import LAYOUTS, PASSWORD, Machine, Server
 from tests.tools.lab.network import LAPTOP
@@ -91,9 +91,7 @@ async def advice(lab: Lab) -> str:
         state, _events = fold(state, observation)
     # Commands avoid the member that an incident is about, so the first one needs the login to another node.
     about = {"mixed_versions": "n1", "duplicate_id": "n2"}
-    incidents = [
-        Incident(subject="", cause=cause, nodes=(node,), since_ns=0, phrases=("", "")) for cause, node in about.items()
-    ]
+    incidents = [incident_of(cause=cause, nodes=(node,), since_ns=0) for cause, node in about.items()]
     commands = [step.command for one in incidents for step in steps(one, state, str) if "etcdctl" in step.command]
     for command in commands:
         process = lab.spawn(LAPTOP, lab.laptop.as_user(["bash", "-c", command]), "control.log")

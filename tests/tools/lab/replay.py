@@ -12,7 +12,7 @@ from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS
 from tests.tools.lab.judge import Claim, Row, SaidIncident, SaidOutage
@@ -90,6 +90,7 @@ def _said(incident: Incident, zero_ns: int) -> SaidIncident:
             shortest_s=outage.shortest_ns / NS,
             longest_s=math.inf if outage.longest_ns is None else outage.longest_ns / NS,
         )
-    claim = Claim(incident.cause, incident.nodes, incident.is_probable)
+    claim = Claim(incident.cause, nodes_of(incident.alike(incident.main)), incident.main.is_probable)
+    faults = tuple(Claim(fault.cause, nodes_of([fault]), fault.is_probable) for fault in incident.faults)
     is_over = incident.until_ns is not None
-    return SaidIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, said_outage)
+    return SaidIncident(incident.key, claim, incident.sentence, is_over, incident.is_planned, said_outage, faults)

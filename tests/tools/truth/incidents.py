@@ -6,7 +6,7 @@ from itertools import pairwise
 from typing import Final
 
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Fault, Incident
 
 CLUSTER_CAUSES: Final = frozenset(
     {"flapping", "no_leader", "no_quorum_seen", "writes_stopped", "slow_writes", "membership_change"}
@@ -34,7 +34,11 @@ class FoundIncidents:
 
 
 def _is_same(incident: Incident, other: Incident) -> bool:
-    return (incident.cause, incident.nodes, incident.is_probable) == (other.cause, other.nodes, other.is_probable)
+    return _claims(incident) == _claims(other)
+
+
+def _claims(incident: Incident) -> set[tuple[str, str, bool]]:
+    return {(fault.cause, fault.node, fault.is_probable) for fault in incident.faults}
 
 
 @dataclass
@@ -90,18 +94,22 @@ def judge_incidents(
     # At first, the cause can be unknown. A change of the leader claims none.
     possible = {*causes, *(["unreachable"] if causes else []), *(["leader_change"] if changes else [])}
 
-    def has_right_node(incident: Incident) -> bool:
-        if incident.cause == "leader_change":
-            return incident.detail in changes
-        return set(incident.nodes or [""]) <= set(nodes) or incident.cause in CLUSTER_CAUSES
+    faults = [fault for incident in final for fault in incident.faults]
+
+    def has_right_node(fault: Fault) -> bool:
+        if fault.cause == "leader_change":
+            return fault.detail in changes
+        return fault.node in nodes or fault.cause in CLUSTER_CAUSES
 
     return IncidentTally(
         runs=1,
         due=is_due,
         missed=is_due and not is_found,
         found=is_found,
-        node=is_found and all(map(has_right_node, final)),
-        cause=is_found and all(one.cause in causes for one in final),
-        probably=any(one.is_probable for one in final),
-        wrong=any(one.cause not in possible and not one.is_probable for one in stated),
+        node=is_found and all(map(has_right_node, faults)),
+        cause=is_found and all(fault.cause in causes for fault in faults),
+        probably=any(fault.is_probable for fault in faults),
+        wrong=any(
+            fault.cause not in possible and not fault.is_probable for incident in stated for fault in incident.faults
+        ),
     )

@@ -388,7 +388,7 @@ class Run:
         result.found += final
         if self._has_story:
             result.story += [
-                f"incident: {one.cause_text} {one.nodes}: {one.text()}" for one in monitor.incidents.stated
+                f"incident: {one.main.cause_text} {one.nodes}: {one.text()}" for one in monitor.incidents.stated
             ]
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.health import ClusterHealth, Health, Writes
-from helios_desktop.core.model.incident import Incident
+from tests.core.cluster.incidents.builders import incident_of
 from tests.tools.truth.incidents import judge_incidents
 from tests.tools.truth.run import ALL_GATEWAYS, RUN_S, VARIANTS, Result, Run, Scenario, random_scenario
 
@@ -82,7 +82,7 @@ def test_nothing_false_is_said_about_a_random_fault(seed: int, variant: str) -> 
 
 
 def test_incident_with_a_wrong_node_or_cause_is_counted() -> None:
-    frozen = Incident(subject="node1", cause="frozen", nodes=("node1",), since_ns=0, phrases=("", ""))
+    frozen = incident_of(subject="node1", cause="frozen", nodes=("node1",), since_ns=0)
     for cause, node in (("frozen", "node2"), ("stopped", "node1")):
         tally = judge_incidents([frozen], [frozen], causes={cause}, nodes={node}, is_due=True)
         assert not tally.is_right

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.health.evidence import quorum_of
 from helios_desktop.core.cluster.health.role_spans import rename_role_spans
 from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import ListedMember, Role
@@ -132,15 +133,16 @@ def _with_details(state: ClusterState, listed: Members, observer: ObserverState,
         if new.id != node:
             spans = rename_role_spans(spans, node, new.id)
             changes = tuple(replace(change, node=new.id) if change.node == node else change for change in changes)
-            incidents = tuple(
-                replace(incident, nodes=tuple(sorted({*incident.nodes, new.id} - {node})))
-                if node in incident.nodes
-                else incident
-                for incident in incidents
-            )
+            incidents = tuple(_with_name(incident, node, new.id) for incident in incidents)
     if members == state.members:
         return state
     return replace(_with_members(state, members), changes=changes, open_incidents=incidents, role_spans=spans)
+
+
+def _with_name(incident: Incident, old: str, new: str) -> Incident:
+    return replace(
+        incident, spans=tuple(replace(span, node=new) if span.node == old else span for span in incident.spans)
+    )
 
 
 def _lead_themselves(state: ClusterState, removed: set[str], lister: ObserverState) -> bool:

@@ -173,10 +173,8 @@ def slow_wait_s(evidence: Evidence) -> float:
     known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
     # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
     watched_ns = evidence.state.writes.since_ns + evidence.paced(2 * _WARM_UP_NS)
-    delays = [incident for incident in evidence.state.open_incidents if incident.cause in ("slow_network", "slow_link")]
-    delayed_ns = min(
-        (incident.since_ns for incident in delays if incident.since_ns > watched_ns), default=evidence.now_ns
-    )
+    delays = [span for span in evidence.state.recent_findings if span.cause in ("slow_network", "slow_link")]
+    delayed_ns = min((span.since_ns for span in delays if span.since_ns > watched_ns), default=evidence.now_ns)
     usual_ms = (min(round_trip.ms, round_trip.usual_ms) for round_trip in known if round_trip.first_ns <= delayed_ns)
     return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
 

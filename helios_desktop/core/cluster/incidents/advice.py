@@ -14,12 +14,12 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
-from helios_desktop.core.cluster.rules.catalog import RULES, root_cause
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.formatting import date_text, minute_text
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.incident import Incident, Votes
+from helios_desktop.core.model.incident import Clue, Fault, Incident, Votes, nodes_of
 from helios_desktop.core.model.observation import ToolAccess
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text
@@ -54,13 +54,26 @@ class _Logins(NamedTuple):
 
 
 def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns: int | None = None) -> list[Step]:
-    """Return the advice for an incident; none for a cause that only another version knows.
+    """Return the advice for the main fault of an incident, and the first step for each other cause.
 
     Commands are for a POSIX shell. A command is left out if one of its values is unknown or unusual.
 
     over_ns: when it ended, or was last seen; None while it lasts
     """
-    rule, nodes = RULES.get(incident.cause), incident.nodes
+    faults = sorted(incident.faults, key=lambda fault: fault.weight, reverse=True)
+    by_cause: dict[str, list[Step]] = {}
+    for fault in (fault for fault in faults if fault.cause not in by_cause):
+        dated = replace(fault, until_ns=fault.until_ns or over_ns)
+        by_cause[fault.cause] = _fault_steps(dated, nodes_of(incident.alike(fault)), incident.clues, state, time_text)
+    main, *others = by_cause.values()
+    return [*main, *(step for own in others for step in own[:1])]
+
+
+def _fault_steps(
+    fault: Fault, nodes: Sequence[str], clues: Sequence[Clue], state: ClusterState, time_text: TimeText
+) -> list[Step]:
+    """Return the advice for members with this fault; none for a cause that only another version knows."""
+    rule, over_ns = RULES.get(fault.cause), fault.until_ns
     if rule is None:
         return []
     hosts = _find_hosts(state)
@@ -72,11 +85,11 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
         # All other views have only its name.
         "host": (node if host == node else f"{node} ({host})") or "the cluster",
         "peers": members_text([hosts[peer] for peer in state.members if peer not in nodes]) or "the other members",
-        "at": time_text(incident.since_ns),
+        "at": time_text(fault.since_ns),
         "pl": "s" if len(nodes) > 1 else "",
     }
     words["ends"] = f"{words['host']} and {words['peers']}" if len(nodes) == 1 else "the members"
-    period, server = _period(incident.since_ns, over_ns), _best_server(state, nodes)
+    period, server = _period(fault.since_ns, over_ns), _best_server(state, nodes)
     programs = dict(SOURCES[server.source].reader.programs(server.capabilities, period))
     has_procedures = bool(programs)
     tool = server.capabilities.tool
@@ -86,8 +99,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     arguments = programs | _address_arguments(state, node) | {"period": period}
     members = {_proved_login(state, member): member for member in state.members}
     logins = _Logins(_own_login(state, node), _peer_login(state, nodes) or login, login, members)
-    found = _templates(rule, incident, state.health.votes, is_over=over_ns is not None)
-    if over_ns is None and incident.is_probable and rule.doubt:
+    found = _templates(rule, rule.variant(clues, nodes), state.health.votes, is_over=over_ns is not None)
+    if over_ns is None and fault.is_probable and rule.doubt:
         found[0] = found[0]._replace(why=f"{found[0].why} {rule.doubt}".lstrip())
     if rule.is_about_network and len(nodes) > 2:
         example = "The commands use {node} only as an example: check each of {nodes}."
@@ -103,13 +116,11 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     ]
 
 
-def _templates(rule: Rule, incident: Incident, votes: Votes | None, *, is_over: bool) -> list[Step]:
-    variant = rule.variant(incident.clues, incident.nodes)
+def _templates(rule: Rule, variant: Variant, votes: Votes | None, *, is_over: bool) -> list[Step]:
     advice, review = variant.advice or rule.advice, variant.review or rule.review
     if rule.advice_without_quorum and votes is not None and votes.left < votes.quorum:
         advice = rule.advice_without_quorum
-    root = root_cause(rule.name, incident.clues)
-    return [*(review if is_over and review is not None else advice), *((root and root.review) or ())]
+    return list(review if is_over and review is not None else advice)
 
 
 def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
@@ -131,14 +142,12 @@ def cluster_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
 
 def node_steps(node: str, state: ClusterState, time_text: TimeText) -> list[Step]:
     """Return the steps for one member."""
-    found = [
-        step
-        for incident in state.open_incidents
-        if node in incident.nodes
-        for step in steps(
-            replace(incident, nodes=tuple(sorted(incident.nodes, key=node.__ne__))), state, time_text, incident.back_ns
-        )
-    ]
+    found: list[Step] = []
+    for incident in state.open_incidents:
+        if own := [fault for fault in incident.faults if fault.node == node]:
+            fault = max(own, key=lambda fault: fault.weight)
+            nodes = sorted(nodes_of(incident.alike(fault)), key=node.__ne__)
+            found += _fault_steps(fault, nodes, incident.clues, state, time_text)
     return found or list(_lag_steps(state, node))
 
 
@@ -258,10 +267,8 @@ def _proved_steps(state: ClusterState, time_text: TimeText) -> list[Step]:
     """Return the advice for what a source has proved while no member is known, so that there is no incident."""
     for observer in () if state.members else state.observers.values():
         for condition in observer.report.conditions:
-            incident = Incident(
-                subject="", cause=condition.cause, nodes=condition.nodes, since_ns=state.now_ns, phrases=("", "")
-            )
-            return steps(incident, state, time_text)
+            fault = Fault(cause=condition.cause, since_ns=state.now_ns)
+            return _fault_steps(fault, condition.nodes, (), state, time_text)
     return []
 
 

@@ -1,6 +1,6 @@
 """All rules. A new file with a `RULE`, in any folder here, is found by itself."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from importlib import import_module
 from pkgutil import walk_packages
 from types import ModuleType
@@ -8,7 +8,6 @@ from typing import Final
 
 from helios_desktop.core.cluster import rules
 from helios_desktop.core.cluster.rules.rule import Graph, Rule
-from helios_desktop.core.model.incident import Clue
 
 _FILES: Final = [found.name for found in walk_packages(rules.__path__, f"{rules.__name__}.") if found.name != __name__]
 MODULES: Final[Mapping[str, ModuleType]] = {
@@ -22,10 +21,3 @@ GRAPHS: Final[Mapping[str, Graph]] = {
     graph.key: graph for rule in RULES.values() for graph in rule.graphs if isinstance(graph, Graph)
 }
 """The graphs that rules declare, by key."""
-
-
-def root_cause(cause: str, clues: Iterable[Clue]) -> Rule | None:
-    """Return the rule of a clue that can have brought about this cause."""
-    return next(
-        (RULES[clue.cause] for clue in clues if clue.cause in RULES and cause in RULES[clue.cause].leads_to), None
-    )

@@ -5,11 +5,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.rules.clues import LOST_CLUE
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.state import ClusterState, MemberChange, ObserverState
+from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
-from helios_desktop.core.model.incident import Clue, Incident
+from helios_desktop.core.model.incident import LOST_CLUE, Clue
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 
@@ -17,8 +16,6 @@ JUST_NOW_NS: Final = 3 * NS
 """For this long, a restart is a finding. Our choice: a few polling periods."""
 SETTLED_NS: Final = 7 * NS
 """After this time, a missing report is not merely late. Our choice: several polling periods."""
-AT_ONCE_NS: Final = 3 * NS
-"""Our choice: members that are known to be lost further apart than this were not lost by one event."""
 
 
 def changes(facts: Facts, kind: str, within_ns: int, node: str = "") -> list[MemberChange]:
@@ -83,17 +80,3 @@ def is_silent(observer: ObserverState, now_ns: int) -> bool:
     waited_ns = now_ns - (observer.connection.since_ns or 0)
     is_waiting = observer.connection.phase is not Phase.BACKOFF and waited_ns > observer.capabilities.contact_timeout_ns
     return is_waiting and now_ns - (observer.traffic.last_ns or 0) > SETTLED_NS
-
-
-def with_votes(incident: Incident, state: ClusterState) -> Incident:
-    """Return the incident with the present votes if they are fewer, unless a later incident has taken them."""
-    health, votes = state.health, state.health.votes
-    if votes is None or (incident.votes is not None and votes.left >= incident.votes.left):
-        return incident
-    lost_ns = {node: member.since_ns or state.now_ns for node, member in health.members.items() if member.is_lost}
-    own_ns = max((lost_ns[node] for node in incident.nodes if node in lost_ns), default=incident.since_ns)
-    if incident.nodes and max(lost_ns.values(), default=0) > own_ns + AT_ONCE_NS:
-        return incident
-    # Members without a log may be down as well, unless there is a leader.
-    is_known = not incident.is_logged or health.has_leader or votes.left < votes.quorum
-    return replace(incident, votes=votes) if is_known else incident

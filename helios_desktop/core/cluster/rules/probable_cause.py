@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import SETTLED_NS
 from helios_desktop.core.cluster.state import LeadershipSpan, ObserverState
 from helios_desktop.core.model.health import Finding, Health, Reachability
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import CALM_NS
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 
@@ -19,9 +19,11 @@ _TAKEOVER_NS: Final = 2 * SETTLED_NS
 
 def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
     """Yield a finding for each member that takes part again, and probably had a fault with this cause."""
-    for found, node, since_ns, text in (*_returned(facts), *_replaced(facts)):
+    for found, node, since_ns, until_ns, text in (*_returned(facts), *_replaced(facts)):
         if found == cause:
-            yield Finding(nodes=(node,), text=text, level=Health.HEALTHY, since_ns=since_ns, is_probable=True)
+            yield Finding(
+                nodes=(node,), text=text, level=Health.HEALTHY, since_ns=since_ns, until_ns=until_ns, is_probable=True
+            )
 
 
 def _has_run_since(facts: Facts, node: str, since_ns: int) -> ObserverState | None:
@@ -36,35 +38,26 @@ def _has_run_since(facts: Facts, node: str, since_ns: int) -> ObserverState | No
     return observer if started.at_ns >= opened_ns and started.value < since_ns - NS else None
 
 
-def is_stop_refuted(facts: Facts, incident: Incident) -> bool:
-    """Return whether the members that seemed to be stopped are back with the uptime of their old processes.
+def _returned(facts: Facts) -> Iterator[tuple[str, str, int, int, str]]:
+    """Yield the cause, once, for each member that seemed stopped, and is back without a restart.
 
-    A gateway reports the same error for a node that is stopped and for one that does not respond to it.
+    A gateway reports the same error for a node that is stopped and for a node that does not respond to it.
     """
-    if incident.cause != "stopped" or incident.back_ns is None:
-        return False
-    if any(clue.kind == "stopped:note" for clue in incident.clues):
-        return False  # a quick restart is noticed late, so its new process can be older than the incident
-    observers = [_has_run_since(facts, node, incident.since_ns) for node in incident.nodes]
-    starts = [None if observer is None else observer.report.started_ns for observer in observers]
-    return all(start is not None and start.at_ns >= incident.back_ns - 2 * NS for start in starts)
+    recent = facts.state.recent_findings
+    for lost in recent:
+        if not (lost.is_lost and lost.cause == "stopped" and facts.now_ns - lost.last_ns < CALM_NS):
+            continue
+        is_known = any(span.is_past and span.node == lost.node and span.last_ns > lost.since_ns for span in recent)
+        observer = _has_run_since(facts, lost.node, lost.since_ns)
+        started = None if observer is None else observer.report.started_ns
+        if observer is None or started is None or started.at_ns < lost.last_ns - NS or is_known:
+            continue
+        # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
+        cause = "frozen" if (observer.connection.opened_ns or 0) <= lost.since_ns else "partitioned"
+        yield cause, lost.node, lost.since_ns, lost.last_ns, f"{lost.node} is back, and its process was not restarted."
 
 
-def _returned(facts: Facts) -> Iterator[tuple[str, str, int, str]]:
-    """Yield the cause for each member that was unreachable or seemed stopped, and is back without a restart."""
-    for incident in facts.state.open_incidents:
-        for node in incident.nodes if incident.cause == "unreachable" or is_stop_refuted(facts, incident) else ():
-            observer = _has_run_since(facts, node, incident.since_ns)
-            if observer is None:
-                continue
-            # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
-            cause = "partitioned"
-            if (observer.connection.opened_ns or 0) <= incident.since_ns:
-                cause = "slow_network" if observer.capabilities.is_own_process else "frozen"
-            yield cause, node, incident.since_ns, f"{node} is back, and its process was not restarted."
-
-
-def _replaced(facts: Facts) -> Iterator[tuple[str, str, int, str]]:
+def _replaced(facts: Facts) -> Iterator[tuple[str, str, int, int, str]]:
     """Yield the cause of the last election, if the old leader did not hand over."""
     if len(facts.state.leaderships) < 2 or facts.evidence.duplicates:
         return
@@ -72,17 +65,13 @@ def _replaced(facts: Facts) -> Iterator[tuple[str, str, int, str]]:
     if new.elected_ns is None or facts.now_ns - new.elected_ns > _TAKEOVER_NS or old.leader == new.leader:
         return
     since_ns = old.until_ns or new.elected_ns
-    incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
-    was_lost = any(
-        new.leader in incident.nodes and (incident.until_ns or facts.now_ns) > since_ns - SETTLED_NS
-        for incident in incidents
-    )
+    was_lost = facts.recent(new.leader, within_ns=facts.now_ns - since_ns + SETTLED_NS) is not None
     if was_lost or new.elected_ns - since_ns > _TAKEOVER_NS:
         return  # it was not replaced: the others were lost, and with them its majority
     observer = _has_run_since(facts, old.leader, since_ns)
     found = None if observer is None else _takeover_cause(facts, observer, old, new)
     if found is not None:
-        yield found[0], old.leader, since_ns, f"{old.leader} {found[1]}."
+        yield found[0], old.leader, since_ns, new.elected_ns, f"{old.leader} {found[1]}."
 
 
 def _takeover_cause(

@@ -13,24 +13,31 @@ from typing import Final, Literal, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.round_trips import find_intervals
-from helios_desktop.core.cluster.rules.clues import LOST_CLUE
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding, Health, Reachability
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.incident import LOST_CLUE, Clue
 from helios_desktop.core.model.report import MemberReport, ProvedCondition
 from helios_desktop.core.model.sentences import as_sentence, members_text
 
+HEALTH: Final = "health"
+"""The topic of all incidents that are not about a standing condition."""
+SILENCE: Final = frozenset({"unreachable", "not_responding"})
+DELAYS: Final = frozenset(
+    {"not_responding", "slow_network", "slow_replication", "slow_link", "slow_requests", "failed_requests"}
+)
+STALLS: Final = DELAYS | {"not_applying"}
+"""For `Rule.explains`: what a member looks like if it is lost, if its messages are late, and if it is slow itself."""
 ON_HOST: Final = "ssh {host} "
 _LEVELS: Final = {Severity.CRITICAL: Health.CRITICAL, Severity.WARNING: Health.DEGRADED}
 
 
 class Scope(Enum):
-    """How the findings of a rule are grouped into incidents."""
+    """What the findings of a rule mean for an incident."""
 
-    CAUSE = auto()  # it disturbs the cluster. Findings about the same members, or that began together, are one incident
-    EFFECT = auto()  # it belongs to the incident of its cause, and is one of its own only while no cause is known
-    CONDITION = auto()  # it is independent of everything else: one incident per rule
+    CAUSE = auto()  # it disturbs the cluster. A member has one cause at a time: that with the lowest rank
+    EFFECT = auto()  # it blames no member, and is named only if no cause accounts for it
+    CONDITION = auto()  # it is independent of the causes. Unless it `disturbs`, it has an incident of its own
 
 
 class Step(NamedTuple):
@@ -118,16 +125,17 @@ class Rule:
     advice:     what to do while it lasts; review: what to do when it is over, None if that is the same
     variants:   more specific texts, by the suffix of a clue's kind
     advice_without_quorum: what to do instead if too few voters are left, so that the members cannot be changed
-    topic:      conditions with the same one share an open incident, whose cause is that of the lowest rank
-    leads_to:   causes that it can bring about. Their incident names it if it has a clue of it, and adds its `review`
+    topic:      conditions with the same topic share an incident; by default, each has its own
+    explains:   the causes that are only its symptoms if the same member has them at the same time. There is no cycle
     doubt:      what else would look the same. It is added to the first step of `advice` while the cause is probable
     graphs:     the graphs that show it, from cause to effect: its own, or the keys of those that each cluster has
-    refutes:    a cause of a lower rank that it replaces in an incident, unless it is only probable
-    can_see:    whether the present reports of a member would show it. Without that, an incident is not resolved
+    refutes:    a cause that was wrong, if this rule finds its own afterwards for the same member and time
+    can_see:    whether the present reports of a member would show it. Without that, its span does not end
     is_detail_of_one: its detail is about one member, so a finding about several has none
     mentions_writes: its headline already says what happens to writes
     is_planned: it looks like maintenance: a calm line, without an alert
-    disturbs:   writes that are slow or stopped while it lasts are its effect, however long it has lasted
+    disturbs:   it harms members that run, and can slow or stop writes
+    is_slowness: writes still work, so an alert waits for about a minute, unless the member is lost
     is_permanent: it cannot be undone. Its incident only expires
     lingers_ns: for how long it is still found after it is over, which does not count for its duration
     is_about_network: the links between the members help to understand it
@@ -150,7 +158,7 @@ class Rule:
     variants: Mapping[str, Variant] = field(default_factory=dict, hash=False)
     advice_without_quorum: Sequence[Step] = ()
     topic: str = ""
-    leads_to: Sequence[str] = ()
+    explains: AbstractSet[str] = frozenset()
     doubt: str = ""
     graphs: Sequence[Graph | str] = ()
     refutes: str = ""
@@ -159,6 +167,7 @@ class Rule:
     mentions_writes: bool = False
     is_planned: bool = False
     disturbs: bool = False
+    is_slowness: bool = False
     is_permanent: bool = False
     lingers_ns: int = 0
     is_about_network: bool = False
@@ -168,9 +177,18 @@ class Rule:
             raise ValueError(f"the rule {self.name} must say what it reads, and what to do")
 
     @property
-    def is_erratic(self) -> bool:
-        """Whether it harms only now and then, as lost packets do. A few calm seconds do not show its end."""
-        return self.disturbs and self.is_about_network
+    def incident_topic(self) -> str:
+        """Findings with the same topic share an incident."""
+        return (self.topic or self.name) if self.scope is Scope.CONDITION and not self.disturbs else HEALTH
+
+    @property
+    def has_duration(self) -> bool:
+        """Whether the sentence of a fault that is over has a place for its duration."""
+        return "{duration}" in self.resolved
+
+    def is_visible(self, facts: Facts, node: str) -> bool:
+        """Return whether the present reports would show this trouble of a member, or of the cluster for ""."""
+        return bool(facts.evidence.valid) and (node not in facts.members or self.can_see(facts, node))
 
     def variant(self, clues: Sequence[Clue], nodes: Sequence[str]) -> Variant:
         """Return the variant for the latest kind of clue that was found for the cluster, or for all of `nodes`."""
@@ -182,17 +200,23 @@ class Rule:
         return Variant()
 
     def find(self, facts: Facts, explained: AbstractSet[str] = frozenset()) -> list[Finding]:
-        """Return the findings with their sentences. Those that differ only in their members become one.
+        """Return the findings, with their cause and their clues.
 
         explained: the members for which a better cause was found
         """
-        merged: dict[tuple[object, ...], Finding] = {}
         # With hindsight, the source has proved all that there is. A rule would misread its rare reports.
         inferred = () if facts.evidence.capabilities.has_hindsight else self.condition(facts)
-        for found in map(self._with_clues, (*self._find_proved(facts), *inferred)):
-            is_cause = self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes
-            if is_cause and explained >= set(found.nodes):
-                continue
+        return [
+            self._with_clues(replace(found, cause=self.name))
+            for found in (*self._find_proved(facts), *inferred)
+            if not (self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes)
+            or not explained >= set(found.nodes)
+        ]
+
+    def merge(self, findings: Iterable[Finding]) -> list[Finding]:
+        """Return findings of this rule with their headlines. Findings that differ only in their members are joined."""
+        merged: dict[tuple[object, ...], Finding] = {}
+        for found in findings:
             first = merged.setdefault((found.level, found.is_probable), found)
             if first is not found:
                 times_ns = [finding.since_ns for finding in (first, found) if finding.since_ns is not None]
@@ -203,7 +227,7 @@ class Rule:
                     text=first.text if found.text in first.text else f"{first.text} {found.text}",
                     clues=first.clues + found.clues,
                 )
-        return [self.describe(found) for found in merged.values()]
+        return [self._with_headline(found) for found in merged.values()]
 
     def _find_proved(self, facts: Facts) -> Iterator[Finding]:
         """Yield what a source has itself proved, if it has this cause."""
@@ -243,26 +267,27 @@ class Rule:
         clue = Clue(kind=kind, node=node, text=found.text, message=found.evidence, value=found.value or 0)
         return replace(found, clues=(clue,))
 
-    def describe(self, found: Finding) -> Finding:
-        """Return the finding with the sentences for its members."""
-        if self.is_detail_of_one and len(found.nodes) > 1:
-            found = replace(found, detail="")
-        words = sentence_words(found.nodes, found.detail, is_probable=found.is_probable)
-        active, resolved = self.active.format_map(words), self.resolved.format_map(words)
-        active, resolved = active.removesuffix(" ()"), resolved.removesuffix(" ()")  # nothing was measured
-        headline = as_sentence(active.replace("{duration}", ""), next(iter(found.nodes), "")).removesuffix(".")
+    def _with_headline(self, found: Finding) -> Finding:
+        phrase = self.phrase(found.nodes, found.detail, is_probable=found.is_probable, is_over=False)
         label = f"Probably {self.label[:1].lower()}{self.label[1:]}" if found.is_probable else self.label
-        return replace(found, cause=self.name, headline=headline, phrases=(active, resolved), label=label)
+        return replace(found, headline=as_sentence(phrase, *found.nodes).removesuffix("."), label=label)
+
+    def phrase(self, nodes: Sequence[str], detail: str, *, is_probable: bool, is_over: bool, duration: str = "") -> str:
+        """Return `active` or `resolved` for these members. A `duration` begins with a space."""
+        words = sentence_words(
+            nodes, "" if self.is_detail_of_one and len(nodes) > 1 else detail, is_probable=is_probable
+        )
+        text = (self.resolved if is_over else self.active).format_map(words | {"duration": duration})
+        return text.removesuffix(" ()")  # nothing was measured
 
 
 def sentence_words(nodes: Sequence[str], detail: str, *, is_probable: bool) -> dict[str, str]:
-    """Return the values of the placeholders in the sentences of a rule. `{duration}` stays as it is."""
+    """Return the values of the placeholders in the sentences of a rule."""
     is_one = len(nodes) < 2
     return {
         "nodes": members_text(nodes) or "the cluster",
         "detail": detail,
         "probably": "probably " if is_probable else "",
-        "duration": "{duration}",
         "is": "is" if is_one else "are",
         "was": "was" if is_one else "were",
         "has": "has" if is_one else "have",

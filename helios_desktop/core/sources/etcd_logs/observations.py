@@ -1,6 +1,6 @@
 """Turns the history of a cluster into observations, each at the true time of its change. Pure.
 
-A tick follows each time at which something changes, and there are none in between.
+A tick follows each time at which something changes, and another when an incident can close. There are no others.
 """
 
 from bisect import bisect_left
@@ -13,7 +13,7 @@ import msgspec
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import NOTICEABLE_S, Outage
+from helios_desktop.core.model.incident import CALM_NS, NOTICEABLE_S, Outage
 from helios_desktop.core.model.observation import (
     ConnectionChange,
     Kind,
@@ -69,10 +69,15 @@ def observations_of(history: LogHistory, layout: str = "") -> Iterator[Observati
     for member in logged:
         yield connection_observation(member.name, 1, first_ns, ConnectionChange(Phase.LIVE, source=NAME))
         yield _observation(member.name, first_ns, None, opening)
-    at_ns = None
+    at_ns, calm_ns = None, last_ns
     for at_ns, together in groupby(changes, key=lambda change: change.at_ns):
+        if calm_ns < min(at_ns, last_ns):
+            yield tick(calm_ns)
+        calm_ns = at_ns + CALM_NS
         yield from (_observation(change.member, at_ns, change.line, change.conclusion) for change in together)
         yield tick(at_ns)
+    if calm_ns < last_ns:
+        yield tick(calm_ns)
     if at_ns is None or at_ns < last_ns:
         yield tick(last_ns)
 

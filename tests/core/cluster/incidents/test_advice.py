@@ -14,16 +14,16 @@ from helios_desktop.core.cluster.rules.catalog import MODULES, RULES
 from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
 from helios_desktop.core.cluster.rules.storage import space
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Cause, Phase, ToolAccess
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_distributions import DISTRIBUTIONS
+from tests.core.cluster.incidents.builders import incident_of
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.scene import three_live
 
 
 def steps_for(cause: str, nodes: Sequence[str], state: ClusterState, over_ns: int | None = None) -> list[Step]:
-    incident = Incident(subject="", cause=cause, nodes=tuple(nodes), since_ns=3_690 * NS, phrases=("", ""))
+    incident = incident_of(cause=cause, nodes=tuple(nodes), since_ns=3_690 * NS)
     return steps(incident, state, str, over_ns)
 
 

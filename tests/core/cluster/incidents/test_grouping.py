@@ -57,7 +57,7 @@ def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:
     scene = watched(*THREE)
     stop(scene, "node1", "node2", 2)
     (incident,) = scene.state.open_incidents
-    assert (incident.cause, incident.was_leader, incident.new_leader) == ("stopped", True, "node2")
+    assert (incident.cause, incident.main.was_leader, incident.new_leader) == ("stopped", True, "node2")
     assert scene.state.outages == (incident.outage,)
     assert len(incidents(scene)) == 1
 

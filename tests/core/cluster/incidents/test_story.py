@@ -18,6 +18,7 @@ from helios_desktop.core.model.formatting import length_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
+from tests.core.cluster.incidents.builders import incident_of
 from tests.tools.lab.catalogue import FAULTS
 from tests.tools.lab.declaration import EFFECTS
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
@@ -88,7 +89,7 @@ def test_story_of_a_simulated_fault_is_well_worded(kind: str) -> None:
 @pytest.mark.parametrize("cause", RULES)
 @pytest.mark.parametrize("nodes", [("n1",), ("n1", "n2")])
 def test_each_rule_has_a_story(cause: str, nodes: tuple[str, ...]) -> None:
-    incident = Incident(subject="", cause=cause, nodes=nodes, since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    incident = incident_of(cause=cause, nodes=nodes, since_ns=NS, until_ns=9 * NS)
     check_wording(incident_story(incident, ClusterState(), UTC))
 
 
@@ -98,7 +99,7 @@ def test_each_rule_has_a_story(cause: str, nodes: tuple[str, ...]) -> None:
 )
 def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(clue: str, words: str) -> None:
     clues = (Clue(kind=clue, node="n1"),)
-    incident = Incident(subject="", cause="stopped", nodes=("n1",), since_ns=NS, phrases=("it fails", "it failed"))
+    incident = incident_of(cause="stopped", nodes=("n1",), since_ns=NS)
     story = incident_story(replace(incident, until_ns=9 * NS, clues=clues), ClusterState(), UTC)
     assert story.why.endswith(f" {words}.")
     assert story.steps
@@ -253,14 +254,14 @@ def test_member_that_is_cut_off_goes_on_reporting_so_its_loss_has_no_earliest_ti
 
 
 def test_end_of_a_bad_network_is_that_of_its_last_symptom() -> None:
-    incident = Incident(subject="", cause="blocked_messages", since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    incident = incident_of(cause="blocked_messages", since_ns=NS, until_ns=9 * NS)
     assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "Entries arrived again"
     incident = replace(incident, clues=(Clue(kind="broken_link"),))
     assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "The last symptom ended"
 
 
 def test_end_of_a_hung_disk_is_not_claimed_if_slow_disks_kept_the_incident_open() -> None:
-    incident = Incident(subject="", cause="disk_hangs", since_ns=NS, until_ns=9 * NS, phrases=("", "it failed"))
+    incident = incident_of(cause="disk_hangs", since_ns=NS, until_ns=9 * NS)
     clue = Clue(kind="slow_disk:count", text="4 of its 86 backend commits within 32 s are slow.")
     story = incident_story(replace(incident, clues=(clue,)), ClusterState(), UTC)
     assert (story.duration, story.marks[-1].what) == ("with symptoms for 8\xa0s", "The last symptom ended")

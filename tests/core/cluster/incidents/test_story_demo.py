@@ -119,7 +119,7 @@ def test_fault_is_one_incident_with_its_member_cause_and_time(name: str, *, is_l
     (story,) = demo.stories()
     incident = story.incident
     check_wording(story)
-    assert (incident.cause, incident.nodes, incident.detail) == (case.cause, (node,), case.detail)
+    assert (incident.cause, incident.nodes, incident.main.detail) == (case.cause, (node,), case.detail)
     assert node in story.title
     assert story.span_ns == pytest.approx((since_ns, since_ns + FAULT_S * NS), abs=5 * NS)
     # A member that returns from a partition with a higher term forces an election.

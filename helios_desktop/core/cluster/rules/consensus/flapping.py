@@ -13,9 +13,9 @@ from helios_desktop.core.model.series_limits import FLAPPING_ELECTIONS, FLAPPING
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    incident = facts.incident(cause="flapping")
+    earlier = facts.recent(cause="flapping")
     window_ns = facts.now_ns - FLAPPING_NS
-    since_ns = window_ns if incident is None else min(window_ns, incident.since_ns - 1)
+    since_ns = window_ns if earlier is None else min(window_ns, earlier.since_ns - 1)
     # The logs have judged their own elections. What explained them is not known here.
     elections = find_elections(facts.state, max(since_ns, facts.state.logged_until_ns or 0))
     # A single voter has no follower that could miss a heartbeat.
@@ -28,22 +28,19 @@ def _find(facts: Facts) -> Iterator[Finding]:
         for old, new in successions
         if not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new))
     ]
-    times_ns = [at_ns for at_ns in times_ns if incident is not None or not _is_partitioned(facts, at_ns)]
+    times_ns = [at_ns for at_ns in times_ns if earlier is not None or not _is_partitioned(facts, at_ns)]
     if sum(at_ns > window_ns for at_ns in times_ns) >= FLAPPING_ELECTIONS:
         detail = f"{len(times_ns)} elections"
         text = f"There were {detail}, although no leader had stopped."
-        yield Finding(text=text, since_ns=times_ns[0], detail=detail, value=len(times_ns))
+        yield Finding(
+            text=text, since_ns=times_ns[0], detail=detail, value=len(times_ns), lingers_ns=facts.now_ns - times_ns[-1]
+        )
 
 
 def _is_partitioned(facts: Facts, at_ns: int) -> bool:
     """Return whether a partition explains an election: a member without a leader keeps raising the term."""
-    incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
-    return any(
-        incident.cause == "partitioned"
-        and not incident.is_probable
-        and incident.since_ns <= at_ns <= (incident.until_ns or at_ns) + SETTLED_NS
-        for incident in incidents
-    )
+    partitions = (span for span in facts.state.recent_findings if span.cause == "partitioned" and not span.is_probable)
+    return any(span.since_ns <= at_ns <= span.last_ns + SETTLED_NS for span in partitions)
 
 
 def _has_stopped(facts: Facts, old: LeadershipSpan, new: LeadershipSpan) -> bool:

@@ -26,7 +26,13 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # What led to the election began with the pause of the writes.
         if (paused_ns := facts.outage_since_ns) is not None and 0 < since_ns - paused_ns <= _RECENT_NS:
             since_ns = paused_ns
-        yield Finding(text=as_sentence(detail), level=Health.HEALTHY, since_ns=since_ns, detail=detail)
+        yield Finding(
+            text=as_sentence(detail),
+            level=Health.HEALTHY,
+            since_ns=since_ns,
+            until_ns=elected[-1].since_ns,
+            detail=detail,
+        )
 
 
 RULE = Rule(

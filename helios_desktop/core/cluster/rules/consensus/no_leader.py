@@ -37,4 +37,5 @@ RULE = Rule(
     ),
     review=(Step("Look for election timeouts in the log of each member.", command=ON_HOST + "{log}"),),
     graphs=("term",),
+    mentions_writes=True,
 )

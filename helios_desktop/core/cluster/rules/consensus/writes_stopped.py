@@ -48,4 +48,5 @@ RULE = Rule(
         ),
     ),
     graphs=("commit_rate", "lag"),
+    mentions_writes=True,
 )

@@ -15,12 +15,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # Before this connection, it may have been another process.
         statuses = [status for status in report.statuses if status.at_ns >= (observer.connection.opened_ns or 0)]
         indices = [status.commit_index for status in statuses if status.commit_index is not None]
-        incident = facts.incident(node, "commit_regressed")
-        highest = max(0, 0 if incident is None else int(incident.value or 0), *indices)
+        earlier = facts.recent(node, "commit_regressed")
+        highest = max(0, 0 if earlier is None else int(earlier.value or 0), *indices)
         # One status can be late, and only a later uptime shows that there was no restart.
         if len(indices) < 2 or max(indices[-2:]) >= highest or report.status is None:
             continue
-        if incident is not None or report.started_ns is None or report.started_ns.at_ns >= statuses[-2].at_ns:
+        if earlier is not None or report.started_ns is None or report.started_ns.at_ns >= statuses[-2].at_ns:
             yield Finding(
                 nodes=(node,),
                 text=f"{node} reports the commit index {count_text(indices[-1])}, without a restart.",

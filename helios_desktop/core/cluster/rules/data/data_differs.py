@@ -19,7 +19,7 @@ _CONFIRMATIONS: Final = 3
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    if facts.incident(cause="split_brain") is None and (
+    if facts.recent(cause="split_brain") is None and (
         found := _by_hashes(facts) or _by_revisions(facts) or _by_alarm(facts)
     ):
         yield found
@@ -43,7 +43,7 @@ def _by_hashes(facts: Facts) -> Finding | None:
 
 def _by_revisions(facts: Facts) -> Finding | None:
     reports = {node: observer.report for node, observer in facts.evidence.valid.items()}
-    needed = 1 if (incident := facts.incident(cause="data_differs")) and incident.value else _CONFIRMATIONS
+    needed = 1 if (earlier := facts.recent(cause="data_differs")) and earlier.value else _CONFIRMATIONS
     pairs = {}
     for node, other in permutations(reports, 2):
         missing = _missing_revisions(reports[node], reports[other])

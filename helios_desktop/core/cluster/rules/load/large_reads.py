@@ -10,7 +10,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import per_second, start_ns
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import MB, age_text, count_text, size_text
 from helios_desktop.core.model.health import Finding, Health, Writes
 from helios_desktop.core.model.incident import Clue
@@ -83,11 +83,11 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if is_current:
             # If the reads began before the monitor, the usual memory is unknown.
             is_swollen = has_grown or (read >= 10 * used and peak >= 2 * _MIN_MEMORY + 4 * used)
-            is_found = is_slow or (is_repeated and (is_swollen or facts.incident(node, "large_reads") is not None))
+            is_found = is_slow or (is_repeated and (is_swollen or facts.recent(node, "large_reads") is not None))
             # They explain a lack of processor time, but no slow disk, which must not be hidden.
-            is_found &= facts.incident(node, "slow_disk") is None
+            is_found &= facts.recent(node, "slow_disk") is None
         else:
-            is_found = has_grown and facts.members[node].is_lost and facts.incident(node, "stopped") is not None
+            is_found = has_grown and facts.members[node].is_lost and facts.recent(node, "stopped") is not None
         if not is_found:
             continue
         within = age_text(max(NS, heavy[-1].at_ns - since_ns))
@@ -103,6 +103,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             level=Health.DEGRADED if is_current else Health.HEALTHY,
             evidence=report.measured,
             since_ns=since_ns,
+            until_ns=None if is_current else heavy[-1].at_ns,
             is_probable=is_current and not is_repeated,
             detail=f"{size_text(read)} read",
             value=read,
@@ -165,8 +166,9 @@ RULE = Rule(
             lambda report: report.measurements[-1].memory_bytes,
         ),
     ),
-    leads_to=("stopped", "crash_loop"),
     can_see=is_measured,
     disturbs=True,
     lingers_ns=_LINGERS_NS,
+    is_slowness=True,
+    explains=STALLS | {"overload", "starved"},
 )

@@ -48,7 +48,7 @@ def _added_in_cluster(facts: Facts, since_ns: int) -> int:
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
-        last, is_open = report.measurements[-1], facts.incident(node, "leaked_watchers") is not None
+        last, is_open = report.measurements[-1], facts.recent(node, "leaked_watchers") is not None
         if last.watchers is None or last.watchers < _MANY or not report.trend:
             continue
         first = _before_leak(report, is_open=is_open)

@@ -25,9 +25,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
         ):
             continue
         behind = unchanged(report, lambda status: status.unapplied > 0)
-        incident = facts.incident(node)
-        was_overloaded = incident is not None and any(clue.cause == "overload" for clue in incident.clues)
-        if was_overloaded and behind[0].applied_index != status.applied_index:
+        if (
+            facts.recent(node, "overload", facts.now_ns - behind[0].at_ns)
+            and behind[0].applied_index != status.applied_index
+        ):
             continue  # it still advances, in long steps
         stuck = unchanged(report, lambda status: (status.applied_index, status.unapplied > 0))
         if len(stuck) > 2 and status.after_ns - stuck[0].at_ns >= facts.evidence.paced(_STUCK_NS):

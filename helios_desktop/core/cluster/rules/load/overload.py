@@ -7,7 +7,7 @@ from typing import Final
 from helios_desktop.core.cluster.health.writes import is_behind
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, unchanged
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.health import Finding
 
@@ -26,7 +26,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         behind = unchanged(report, lambda status: status.unapplied > 0)
         # A member that applies nothing at all has another problem, and its first step after that only catches up.
         steps = len({status.applied_index for status in behind}) - 1
-        was_stuck = facts.incident(node, "not_applying") is not None
+        was_stuck = facts.recent(node, "not_applying") is not None
         if is_behind(facts.evidence, node) and steps > was_stuck:
             is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))
             waiting = max(status.unapplied for status in behind)
@@ -77,7 +77,8 @@ RULE = Rule(
         ),
         "lag",
     ),
-    refutes="not_applying",
     can_see=is_measured,
     disturbs=True,
+    is_slowness=True,
+    explains=STALLS,
 )

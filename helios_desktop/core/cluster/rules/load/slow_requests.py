@@ -28,4 +28,5 @@ RULE = Rule(
     advice=_STEPS,
     review=None,
     disturbs=True,
+    is_slowness=True,
 )

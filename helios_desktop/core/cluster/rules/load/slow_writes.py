@@ -38,4 +38,6 @@ RULE = Rule(
     ),
     review=(Step("Look for slow requests in the log of {node}.", command=ON_HOST + "{log}"),),
     graphs=("commit_rate",),
+    is_slowness=True,
+    mentions_writes=True,
 )

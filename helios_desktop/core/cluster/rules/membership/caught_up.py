@@ -22,7 +22,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
             continue
         has_caught_up = known is not None and known.lag is not None and known.lag <= IN_FLIGHT_LAG
         # A burst of writes does not take the note back.
-        if takes_part(facts, node) and (has_caught_up or facts.incident(node, "caught_up")):
+        if takes_part(facts, node) and (has_caught_up or facts.recent(node, "caught_up")):
             text = f"{node} is a learner that has caught up, and can be promoted."
             yield Finding(
                 nodes=(node,), text=text, level=Health.HEALTHY, evidence=role.observation, since_ns=role.at_ns

@@ -11,14 +11,10 @@ from helios_desktop.core.model.health import Finding
 
 def _find(facts: Facts) -> Iterator[Finding]:
     nodes = set(facts.evidence.duplicates)
-    if (incident := facts.incident(cause="duplicate_id")) is not None:
-        # Both can be followers for a while, which looks like one member with two addresses.
-        claims = Counter(
-            observer.node
-            for observer in facts.state.observers.values()
-            if observer.connection.phase not in NOT_CONNECTED
-        )
-        nodes.update(node for node in incident.nodes if claims[node] > 1)
+    # Both can be followers for a while, which looks like one member with two addresses.
+    observers = facts.state.observers.values()
+    claims = Counter(observer.node for observer in observers if observer.connection.phase not in NOT_CONNECTED)
+    nodes.update(node for node, count in claims.items() if node and count > 1 and facts.recent(node, "duplicate_id"))
     if nodes:
         text = "This is a configuration error. Until it is fixed, the health of the cluster is uncertain."
         yield Finding(nodes=tuple(sorted(nodes)), text=text)

@@ -15,7 +15,7 @@ _GRACE_NS: Final = 6 * NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    if facts.incident(cause="split_brain") is not None:
+    if facts.recent(cause="split_brain") is not None:
         return  # that says it already
     reports = {node: observer.report for node, observer in facts.evidence.valid.items()}
     lists = [(node, report.members) for node, report in reports.items() if report.members is not None]

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
-from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
+from helios_desktop.core.cluster.rules.rule import Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
@@ -19,8 +19,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
     recent = [*waiting, *changes(facts, "added", CHANGE_PAUSE_NS), *changes(facts, "removed", CHANGE_PAUSE_NS)]
     if not recent:
         return
-    incident = facts.incident(cause="membership_change")
-    since_ns = min(change.at_ns for change in recent) if incident is None else incident.since_ns
+    earlier = facts.recent(cause="membership_change")
+    since_ns = min(change.at_ns for change in recent) if earlier is None else earlier.since_ns
     phrases, marks = [], list[Clue]()
     for kind in ("removed", "added"):
         found = changes(facts, kind, facts.now_ns - since_ns + NS)
@@ -28,7 +28,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if names := sorted({change.node for change in found}):
             are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
             role = " as a learner" if len(names) == 1 else " as learners"
-            phrases.append(f"{members_text(names)} {kind}{role * are_learners}")
+            phrases.append(f"{members_text(names)} {kind}{role if are_learners else ''}")
     text = "The member list was changed."
     if waiting:
         text = f"{waiting[0].node} is not participating yet."
@@ -38,7 +38,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if any(measurement.is_receiving_snapshot for measurement in facts.evidence.measurements(node)):
             shown, report = f"{node} gets the data as a snapshot.", facts.evidence.valid[node].report
             clues.append(Clue(kind="membership_change:snapshot", node=node, text=shown, message=report.measured))
-    yield Finding(text=text, level=level, since_ns=since_ns, detail=", ".join(phrases), clues=tuple(clues))
+    lingers_ns = 0 if waiting else facts.now_ns - max(change.at_ns for change in recent)
+    yield Finding(
+        text=text, level=level, since_ns=since_ns, lingers_ns=lingers_ns, detail=", ".join(phrases), clues=tuple(clues)
+    )
 
 
 def _mark(facts: Facts, change: MemberChange, number: int) -> Clue:
@@ -61,7 +64,6 @@ RULE = Rule(
     name="membership_change",
     condition=_find,
     reads="the member lists",
-    scope=Scope.CONDITION,
     rank=12,
     label="Membership change",
     active="the membership is changing ({detail})",

@@ -40,7 +40,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         member.is_lost and facts.now_ns - (member.since_ns or 0) < _UPGRADE_NS for member in facts.members.values()
     )
     is_upgrading |= facts.now_ns - max(_running_since_ns(facts, node) for node in versions) < _UPGRADE_NS
-    if is_upgrading and facts.incident(cause="mixed_versions") is None:
+    if is_upgrading and facts.recent(cause="mixed_versions") is None:
         return
     names = {node: ".".join(map(str, version)) for node, version in sorted(versions.items(), key=lambda item: item[1])}
     groups = {name: [node for node in names if names[node] == name] for name in names.values()}

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import blocked_sending, covers, measured_members, start_ns, streak
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, takes_part
+from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, takes_part
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.timestamps import NS
 
@@ -112,4 +112,5 @@ RULE = Rule(
     can_see=_gets_entries,
     disturbs=True,
     is_about_network=True,
+    explains=DELAYS | {"broken_link"},
 )

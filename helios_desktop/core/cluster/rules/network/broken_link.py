@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members
 from helios_desktop.core.cluster.rules.network.not_reconnected import RECONNECT_NS, awaited_peers
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.health import LOST, Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import MemberReport
@@ -58,7 +58,7 @@ def _missing_links(facts: Facts) -> Iterator[Finding]:
             continue
         # The link to a member that fails is missing before anything else shows that, so the first count is not enough.
         before, peers = report.measurements[-2], sum(member.is_started for member in facts.state.members.values()) - 1
-        if facts.incident(node, "broken_link") is None and (before.links is None or before.links >= peers):
+        if facts.recent(node, "broken_link") is None and (before.links is None or before.links >= peers):
             continue
         linked_ns = report.measurements[-1].linked_ns or 0
         settled_ns = min(since_ns - _FIRST_LINK_NS, max(facts.now_ns - RECONNECT_NS, linked_ns))
@@ -144,4 +144,5 @@ RULE = Rule(
     can_see=_counts_links,
     disturbs=True,
     is_about_network=True,
+    explains=DELAYS,
 )

@@ -3,14 +3,14 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.network.long_links import find_long_links, has_round_trips_to_peers
+from helios_desktop.core.cluster.rules.network.long_links import FADES_NS, find_long_links, has_round_trips_to_peers
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.health import Finding, Health
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    causes = {incident.cause for incident in (*facts.state.open_incidents, *facts.state.recent_incidents)}
-    if "distant_members" not in causes and causes & {"slow_link", "slow_network"}:
+    was_slow = any(facts.recent("", cause, FADES_NS) for cause in ("slow_link", "slow_network"))
+    if was_slow and not facts.recent(cause="distant_members"):
         return  # the average still shows a delay that is over
     links = [link for link in find_long_links(facts) if link.is_distance]
     if longest := max(links, key=lambda link: link.ms, default=None):

@@ -22,6 +22,7 @@ _TIMES_USUAL: Final = 3
 _FADING: Final = 0.6
 """When the delay is over, each value is a third of the one before."""
 _VALID_NS: Final = 45 * NS
+FADES_NS: Final = 120 * NS
 _OTHER_CAUSES: Final = frozenset({"frozen", "overload", "partitioned", "starved", "unreachable"})
 """These delay the probes as well, and the average shows that for a minute longer."""
 
@@ -88,7 +89,4 @@ def _is_long(found: PeerRoundTrip) -> bool:
 
 
 def _is_undisturbed(facts: Facts, node: str) -> bool:
-    incidents = (*facts.state.open_incidents, *facts.state.recent_incidents)
-    return takes_part(facts, node) and not any(
-        node in incident.nodes and incident.cause in _OTHER_CAUSES for incident in incidents
-    )
+    return takes_part(facts, node) and not any(facts.recent(node, cause, FADES_NS) for cause in _OTHER_CAUSES)

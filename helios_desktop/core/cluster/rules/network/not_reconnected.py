@@ -6,7 +6,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, takes_part
+from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, takes_part
 from helios_desktop.core.model.health import LOST, Finding
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.timestamps import NS
@@ -18,7 +18,7 @@ RECONNECT_NS: Final = 30 * NS
 def awaited_peers(facts: Facts, node: str, report: MemberReport) -> dict[str, int]:
     """Return the peers whose return can explain the links that a member misses, and when each one came back."""
     evidence = facts.evidence
-    if not evidence.missing_links(node) or facts.incident(node, "broken_link") is not None:
+    if not evidence.missing_links(node) or facts.recent(node, "broken_link") is not None:
         return {}
     linked_ns = report.measurements[-1].linked_ns or 0
     peers = (peer for peer in facts.members if takes_part(facts, peer) and not evidence.missing_links(peer))
@@ -98,4 +98,5 @@ RULE = Rule(
     can_see=_has_all_links,
     disturbs=True,
     is_about_network=True,
+    explains=DELAYS,
 )

@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.health.round_trips import (
     lossy_intervals,
 )
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, has_round_trips
+from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
@@ -65,4 +65,6 @@ RULE = Rule(
     disturbs=True,
     lingers_ns=LASTS_NS,
     is_about_network=True,
+    is_slowness=True,
+    explains=DELAYS,
 )

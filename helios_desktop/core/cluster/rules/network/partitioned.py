@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
 from helios_desktop.core.cluster.rules.probable_cause import in_hindsight
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding, Reachability
 
 
@@ -46,4 +46,6 @@ RULE = Rule(
     ),
     graphs=("lag",),
     is_about_network=True,
+    explains=SILENCE,
+    refutes="stopped",
 )

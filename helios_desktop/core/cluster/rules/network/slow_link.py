@@ -62,4 +62,6 @@ RULE = Rule(
     disturbs=True,
     lingers_ns=15 * NS,  # half the time between two values
     is_about_network=True,
+    is_slowness=True,
+    explains={"slow_network"},
 )

@@ -50,4 +50,5 @@ RULE = Rule(
     graphs=("latency", "round_trip"),
     disturbs=True,
     is_about_network=True,
+    is_slowness=True,
 )

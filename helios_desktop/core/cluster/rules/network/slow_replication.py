@@ -26,22 +26,22 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if found.nodes == (found.leader,):
         text += " All of its followers are affected."
     clues = [Clue(kind="slow_replication", text=text, message=found.shown_by, value=typical_ms)]
-    incident = facts.incident(found.nodes[0], "slow_replication")
+    earlier = facts.recent(found.nodes[0], "slow_replication")
     for node in found.nodes:
-        if _applies_late(facts, node, found.since_ns if incident is None else incident.since_ns):
+        if _applies_late(facts, node, found.since_ns if earlier is None else earlier.since_ns):
             shown, report = (
                 f"{node} applies committed entries late. That does not involve the network.",
                 evidence.valid[node].report,
             )
             clues.append(Clue(kind=_DISK_CLUE, node=node, text=shown, message=report.last_report))
-    known = (*clues, *(incident.clues if incident else ()))
-    is_disk = {clue.node for clue in known if clue.kind == _DISK_CLUE}.issuperset(found.nodes)
+    is_disk = len(clues) > len(found.nodes) or (earlier is not None and earlier.value is not None)
     yield Finding(
         nodes=found.nodes,
         text=text,
         evidence=found.shown_by,
         since_ns=found.since_ns,
         detail="probably the disk" if is_disk else "the disk or the network",
+        value=typical_ms if is_disk else None,
         clues=tuple(clues),
     )
 
@@ -80,4 +80,5 @@ RULE = Rule(
     graphs=("latency",),
     can_see=has_round_trips,
     disturbs=True,
+    is_slowness=True,
 )

@@ -8,7 +8,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import changes
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, RESTART_PAUSE_NS
@@ -87,4 +87,5 @@ RULE = Rule(
             command=ON_HOST + "journalctl -t kernel {period} -g 'Out of memory'",
         ),
     ),
+    explains=SILENCE | {"stopped"},
 )

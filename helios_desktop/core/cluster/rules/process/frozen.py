@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import is_silent, loss, lost_members
 from helios_desktop.core.cluster.rules.probable_cause import in_hindsight
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 
@@ -25,8 +25,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 
 def _was_refused(facts: Facts, node: str) -> bool:
-    incident = facts.incident(node, "stopped") or facts.incident(node, "crash_loop")
-    return incident is not None and incident.back_ns is None and facts.evidence.capabilities.is_own_process
+    was_stopped = any(facts.during_loss(node, cause) for cause in ("stopped", "crash_loop"))
+    return was_stopped and facts.evidence.capabilities.is_own_process
 
 
 RULE = Rule(
@@ -58,4 +58,6 @@ RULE = Rule(
             ON_HOST + "journalctl {period}",
         ),
     ),
+    explains=SILENCE,
+    refutes="stopped",
 )

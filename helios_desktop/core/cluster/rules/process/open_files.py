@@ -41,7 +41,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         latest, percent = report.measurements[-1], _percent(report) or 0
         text = limit_text(node, latest)
-        if text or percent >= (_FAR_PERCENT if facts.incident(node, "open_files") else _NEAR_PERCENT):
+        if text or percent >= (_FAR_PERCENT if facts.recent(node, "open_files") else _NEAR_PERCENT):
             yield Finding(
                 nodes=(node,),
                 text=text or f"{node} has {_counts(latest)} open files.",

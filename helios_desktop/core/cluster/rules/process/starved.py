@@ -6,7 +6,7 @@ from helios_desktop.core.cluster.health.writes import is_starved
 from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, start_ns
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 
@@ -76,4 +76,6 @@ RULE = Rule(
     ),
     can_see=is_measured,
     disturbs=True,
+    is_slowness=True,
+    explains=STALLS,
 )

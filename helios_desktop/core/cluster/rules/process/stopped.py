@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.rules.lost_members import (
     loss,
     lost_members,
 )
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, Variant
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step, Variant
 from helios_desktop.core.cluster.state import ObserverState
 from helios_desktop.core.model.health import Finding, Health
 from helios_desktop.core.model.incident import Clue
@@ -68,8 +68,15 @@ def _find(facts: Facts) -> Iterator[Finding]:
             clue = Clue(
                 kind="stopped:note", node=change.node, text=shown, message=restart.observation if restart else None
             )
+            started = observers[change.node].report.started_ns if change.node in observers else None
+            until_ns = started.value if started and started.value > change.after_ns else change.at_ns
             yield Finding(
-                nodes=(change.node,), text=text, level=Health.HEALTHY, since_ns=change.after_ns, clues=(clue,)
+                nodes=(change.node,),
+                text=text,
+                level=Health.HEALTHY,
+                since_ns=change.after_ns,
+                until_ns=until_ns,
+                clues=(clue,),
             )
 
 
@@ -78,7 +85,7 @@ def _is_retrying(facts: Facts, node: str, observer: ObserverState) -> bool:
     is_connecting = observer.connection.phase not in {*RECEIVING, Phase.BACKOFF} and not is_silent(
         observer, facts.now_ns
     )
-    return is_connecting and facts.incident(node, "stopped") is not None
+    return is_connecting and facts.recent(node, "stopped") is not None
 
 
 def _has_no_status(observer: ObserverState) -> bool:
@@ -133,4 +140,5 @@ RULE = Rule(
         Step("Check whether the machine was restarted,", "for example after a power loss.", ON_HOST + "uptime -s"),
         _FIND_KILL,
     ),
+    explains=SILENCE,
 )

@@ -5,7 +5,7 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.observation import Cause
@@ -25,14 +25,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
             or observer.connection.cause is not Cause.NO_RESPONSE
         ):
             continue
-        stop, silent_ns = facts.incident(member.id, "stopped"), observer.connection.changed.received_ns
+        stop, silent_ns = facts.during_loss(member.id, "stopped"), observer.connection.changed.received_ns
         # After a long stop, a slow start is only its end.
-        is_late = (
-            stop is not None
-            and (stop.nodes, stop.back_ns) == ((member.id,), None)
-            and facts.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
-        )
-        if is_late or facts.incident(member.id, "not_ready"):
+        is_late = stop is not None and facts.now_ns - silent_ns >= max(_START_NS, silent_ns - stop.since_ns)
+        if is_late or facts.recent(member.id, "not_ready"):
             text = f"{member.id} no longer refuses connections, but does not respond."
             yield loss(member, text, is_probable=True, clue=Clue(kind="not_ready", message=observer.connection.changed))
 
@@ -57,4 +53,5 @@ RULE = Rule(
         Step("Check what was changed before the restart,", "such as its peer certificate or its peer addresses."),
     ),
     review=(Step("Check its log for what delayed the start.", command=ON_HOST + "{log}"),),
+    explains=SILENCE | {"stopped", "frozen"},
 )

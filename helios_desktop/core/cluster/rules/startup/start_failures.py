@@ -4,7 +4,7 @@ from itertools import takewhile
 from typing import Final
 
 from helios_desktop.core.cluster.rules import procedures
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step
+from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 
 READ_LOG: Final = ON_HOST + "{log}"
 BACK_UP: Final = Step(
@@ -60,4 +60,5 @@ def cannot_run(name: str, label: str, reason: str, why: str, advice: tuple[Step,
         advice=advice,
         advice_without_quorum=(*own, *_RESTORE) if BACK_UP in advice else (),
         review=(review,),
+        explains=SILENCE | {"stopped", "frozen", "crash_loop", "not_ready"},
     )

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, start_ns, streak
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.health import Finding
 
@@ -38,4 +38,5 @@ RULE = Rule(
     can_see=is_measured,
     is_planned=True,
     disturbs=True,
+    explains=STALLS,
 )

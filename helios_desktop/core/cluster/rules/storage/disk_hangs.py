@@ -13,14 +13,14 @@ from helios_desktop.core.cluster.rules.metrics import (
     start_ns,
     unchanged,
 )
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, takes_part
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
 from helios_desktop.core.model.report import Measurement, MemberReport, Role
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    if facts.incident(cause="blocked_messages") is not None:
+    if facts.recent(cause="blocked_messages") is not None:
         return  # a member whose connections are blocked sends and syncs nothing either
     for node, report in measured_members(facts):
         still = _standstill_in_term(facts, report)
@@ -115,4 +115,5 @@ RULE = Rule(
     ),
     can_see=_works,
     disturbs=True,
+    explains=STALLS,
 )

@@ -10,7 +10,7 @@ from typing import Final
 from helios_desktop.core.cluster.health.writes import is_behind
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, per_second, start_ns
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, is_measured
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.formatting import count_text, latency_text
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.report import Measurement, MemberReport
@@ -43,9 +43,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
         during = _compaction(report.measurements)
         if not during or facts.members[node].is_lost:
             continue
-        since_ns, incident = start_ns(during), facts.incident(node)
+        since_ns = start_ns(during)
+        others = filter(None, (facts.recent(node, cause) for cause in _SLOW_ANYWAY))
         # A step also takes long if it waits for an overloaded member, or for a disk that is slow even for the log.
-        if incident is not None and incident.cause in _SLOW_ANYWAY and incident.since_ns < since_ns - _BEFORE_NS:
+        if any(other.since_ns < since_ns - _BEFORE_NS for other in others):
             continue
         if (
             min((measurement.sync_ms for measurement in during[-2:] if measurement.sync_ms is not None), default=0)
@@ -138,4 +139,6 @@ RULE = Rule(
     can_see=is_measured,
     disturbs=True,
     lingers_ns=2 * NS,
+    is_slowness=True,
+    explains=STALLS | {"overload", "starved"},
 )

@@ -50,4 +50,5 @@ RULE = Rule(
         ),
     ),
     can_see=is_measured,
+    explains={"filling_up"},
 )

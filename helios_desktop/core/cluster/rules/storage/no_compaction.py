@@ -43,4 +43,5 @@ RULE = Rule(
         "quota",
     ),
     can_see=is_measured,
+    explains={"low_space", "filling_up"},
 )

@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.health.writes import STARVED_MS, has_slow_syncs
 from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, per_second, start_ns
-from helios_desktop.core.cluster.rules.rule import ON_HOST, Graph, Rule, Step, takes_part
+from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule, Step, takes_part
 from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
@@ -47,7 +47,7 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
     # At least 1 % must be slow, because etcd's documentation recommends watching the 99th percentile.
     if count < needed or 100 * count < total:
         return None
-    if found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.incident(node, "slow_disk") else 0):
+    if found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.recent(node, "slow_disk") else 0):
         return None
     p99_ms = max(_p99_ms(writes) for _one, writes in slow)
     # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
@@ -160,4 +160,6 @@ RULE = Rule(
     can_see=_has_written,
     disturbs=True,
     lingers_ns=_LASTS_NS,
+    is_slowness=True,
+    explains=STALLS,
 )

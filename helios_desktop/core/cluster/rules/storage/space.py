@@ -15,7 +15,7 @@ from helios_desktop.core.cluster.rules.trend import SteadyRise, steady_rise
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text, count_text, rough_age_text, size_text, with_unit
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.incident import CALM_NS, Clue
 from helios_desktop.core.model.report import MemberReport, Usage
 from helios_desktop.core.model.timestamps import NS
 
@@ -223,7 +223,7 @@ def content_clues(rule: str, content: SpaceUse | None, report: MemberReport) -> 
 def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     """Yield a finding if the database is nearly full or will be full soon, and this rule is the one to report it."""
     share, node = fullest(facts)
-    cause = next((incident.cause for incident in facts.state.open_incidents if incident.cause in _CAUSES), "")
+    cause = next((cause for cause in _CAUSES if facts.recent("", cause, CALM_NS)), "")
     if not node or (cause in _ROOT_CAUSES and cause != rule):
         return
     report = facts.evidence.observers[node].report
@@ -231,8 +231,8 @@ def find_lack_of_space(facts: Facts, rule: str) -> Iterator[Finding]:
     threat = _threat(report, is_open=bool(cause))
     if not (threat or is_nearly_full):
         return
-    # A database that gets full has not recovered, so an open incident stays. After a repair, the sizes can be old.
-    if not cause and (find_alarm(facts, "no_space") or facts.incident(cause="no_space")):
+    # A database that gets full has not recovered, so an earlier finding stays. After a repair, the sizes can be old.
+    if not cause and (find_alarm(facts, "no_space") or facts.recent(cause="no_space")):
         return
     content = find_content(report) if threat is None else _rise_content(report, threat.rise)
     effect = "low_space" if share >= NEARLY_FULL or cause == "low_space" else "filling_up"

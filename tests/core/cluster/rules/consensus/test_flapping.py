@@ -15,7 +15,7 @@ def test_elections_are_one_incident_with_their_count() -> None:
         cluster.run(10)
     cluster.run(60)
     (incident,) = (one for one in cluster.incidents if one.cause == "flapping")
-    assert incident.detail == "5 elections"
+    assert incident.main.detail == "5 elections"
     assert incident.until_ns is not None
 
 

@@ -40,4 +40,4 @@ def test_alarm_blames_no_member() -> None:
     cluster.change("abc", errors=("memberID:2 alarm:CORRUPT ",))
     cluster.run(3)
     assert cluster.state.health.headline == "Data differs between members"
-    assert [(one.nodes, one.detail) for one in cluster.incidents] == [((), "alarm for b")]
+    assert [(one.nodes, one.main.detail) for one in cluster.incidents] == [((), "alarm for b")]

@@ -13,4 +13,4 @@ def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int,
     for seconds in (10, ran_s, 10):
         cluster.change("c", started_s=(cluster.now_ns - began_ns) // NS)
         cluster.run(seconds)
-    assert [one.is_probable for one in cluster.incidents if one.cause == "crash_loop"] == [True] * is_loop
+    assert [one.main.is_probable for one in cluster.incidents if one.cause == "crash_loop"] == [True] * is_loop

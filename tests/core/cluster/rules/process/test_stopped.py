@@ -15,7 +15,7 @@ def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str)
     cluster = PolledCluster()
     cluster.connect("c", Phase.BACKOFF, failure)
     cluster.run(15)
-    assert [(one.cause_text, one.nodes) for one in cluster.incidents] == [(cause, ("c",))]
+    assert [(one.main.cause_text, one.nodes) for one in cluster.incidents] == [(cause, ("c",))]
 
 
 def test_member_that_is_back_without_a_restart_was_probably_partitioned() -> None:
@@ -24,7 +24,7 @@ def test_member_that_is_back_without_a_restart_was_probably_partitioned() -> Non
     cluster.run(15)
     cluster.connect("c")
     cluster.run(15)
-    assert [one.cause_text for one in cluster.incidents] == ["probably partitioned"]
+    assert [one.main.cause_text for one in cluster.incidents] == ["probably partitioned"]
 
 
 def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:

@@ -18,7 +18,11 @@ def test_slow_disk_of_the_leader_is_degraded_while_it_lasts() -> None:
     health = state_at("slow_disk_of_leader", 15).health
     assert (health.level, health.leader, health.headline) == (Health.DEGRADED, "n1", "n1 has a slow disk")
     (incident,) = incidents_of("slow_disk_of_leader")
-    assert (incident.cause, incident.nodes, incident.detail) == ("slow_disk", ("n1",), "p99 WAL fsync up to 510\xa0ms")
+    assert (incident.cause, incident.nodes, incident.main.detail) == (
+        "slow_disk",
+        ("n1",),
+        "p99 WAL fsync up to 510\xa0ms",
+    )
 
 
 def test_election_because_of_a_slow_disk_belongs_to_its_incident() -> None:

@@ -1,0 +1,85 @@
+"""Decides what in an incident is worth waking somebody up for. `docs/explanation/incidents.md` says it for users."""
+
+from collections.abc import Sequence
+from typing import Final, NamedTuple
+
+from helios_desktop.core.cluster.incidents.faults import FOR_S, covered_ns, runs
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident, Span
+from helios_desktop.core.model.timestamps import NS
+
+SLOW_FOR_S: Final = 60
+"""Mere slowness must fill this much of twice that time. Cloud disks stall for seconds on any ordinary day."""
+_MAX_REPEATS: Final = 2
+"""Within an incident, the same trouble is announced at most this often."""
+_SLOW: Final = "slow"
+_NETWORK: Final = "network"
+
+
+class Urgency(NamedTuple):
+    """The trouble of an incident that was found at the last tick.
+
+    severity: the highest that has lasted; NOTICE if nothing has
+    due:      names for the troubles that have lasted. They stay the same if a cause becomes clearer
+    named:    these, and the others that a notification would mention now. They then need none of their own
+    """
+
+    severity: Severity
+    due: frozenset[str]
+    named: frozenset[str]
+
+
+def find_urgency(incident: Incident, now_ns: int) -> Urgency:
+    """Return the urgency of an open incident at the tick of `now_ns`. Old evidence alone wakes nobody up."""
+    troubles: dict[str, list[Span]] = {}
+    for span in incident.spans:
+        if span.severity > Severity.NOTICE and span.cause in RULES:
+            troubles.setdefault(_trouble(span), []).append(span)
+    severity, due, named = Severity.NOTICE, set[str](), set[str]()
+    for trouble, spans in troubles.items():
+        if all(span.last_ns != now_ns for span in spans):
+            continue
+        if trouble == _SLOW:
+            name, has_lasted = trouble, _is_slow_for_long(spans, now_ns)
+        elif trouble == _NETWORK:  # links fail and recover all the time if packets are lost
+            name, has_lasted = trouble, _has_lasted(spans)
+        else:
+            *earlier, last = runs(spans)
+            times = min(1 + sum(map(_has_lasted, earlier)), _MAX_REPEATS)
+            name, has_lasted = f"{trouble} {times}", _has_lasted(spans if times == 1 else last)
+        if has_lasted:
+            is_critical = _has_lasted([span for span in spans if span.severity is Severity.CRITICAL])
+            severity = max(severity, Severity.CRITICAL if is_critical else Severity.WARNING)
+            due.add(name)
+        if has_lasted or trouble != _SLOW:
+            named.add(name)
+    return Urgency(severity, frozenset(due), frozenset(named))
+
+
+def _trouble(span: Span) -> str:
+    rule = RULES[span.cause]
+    if rule.is_permanent or (span.severity is Severity.CRITICAL and rule.scope is Scope.CAUSE):
+        return rule.name
+    if "stopped" in rule.explains:  # a member that cannot run is worse news than a member that is down
+        return f"{rule.name} {span.node}"
+    if span.is_lost:
+        return f"lost {span.node}"
+    if rule.is_slowness:
+        return _SLOW
+    if rule.scope is Scope.EFFECT:
+        return "outage"
+    topic = rule.incident_topic
+    return _NETWORK if rule.is_about_network else f"{rule.name if topic == HEALTH else topic} {span.node}"
+
+
+def _has_lasted(spans: Sequence[Span]) -> bool:
+    nodes = {span.node for span in spans}
+    return any(sum(span.held_s for span in spans if span.node == node) >= FOR_S for node in nodes)
+
+
+def _is_slow_for_long(spans: Sequence[Span], now_ns: int) -> bool:
+    first_ns = now_ns - 2 * SLOW_FOR_S * NS
+    observed = ((max(first_ns, span.last_ns - round(span.held_s * NS)), span.until_ns) for span in spans)
+    return covered_ns(observed) >= SLOW_FOR_S * NS

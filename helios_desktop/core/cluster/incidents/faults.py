@@ -1,0 +1,151 @@
+"""Interprets the spans of an incident: which member had which fault, and when. No rule reads the result."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import groupby
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.model.incident import CALM_NS, Ending, Fault, Span
+from helios_desktop.core.model.timestamps import NS
+
+# These limits were chosen with random sequences of faults, and checked on recordings of etcd and of the Go server.
+JOIN_NS: Final = 3 * NS
+"""Findings this close together describe one event."""
+FOR_S: Final = 2.9
+"""Trouble is worth an alert after three ticks, which can be a little short. A normal election of etcd takes less."""
+_FLICKER_S: Final = 1.5
+"""A cause that was found for less time is named only if nothing else is known."""
+_MEANINGFUL_S: Final = 10
+_MEANINGFUL_SHARE: Final = 0.2
+"""A cause counts if it held for that long, or for this share of the longest other cause of its member at the time."""
+_AFTERMATH_NS: Final = 15 * NS
+"""An effect can outlast its cause by this time: the Go server needs up to 7.5 s per election."""
+_ENDINGS: Final = (Ending.EXPIRED, Ending.REMOVED, Ending.RESTARTED, Ending.RECOVERED)
+
+
+def runs(spans: Iterable[Span]) -> list[list[Span]]:
+    """Split spans wherever there is a pause between them, oldest first."""
+    found: list[list[Span]] = []
+    end_ns = 0
+    for span in sorted(spans, key=lambda span: span.since_ns):
+        if not found or span.since_ns > end_ns + JOIN_NS:
+            found.append([])
+        found[-1].append(span)
+        end_ns = max(end_ns, span.until_ns if span.is_past else max(span.until_ns, span.last_ns))
+    return found
+
+
+def covered_ns(periods: Iterable[tuple[int, int]]) -> int:
+    """Return how much time lies in at least one of the periods."""
+    total_ns = end_ns = 0
+    for since_ns, until_ns in sorted(periods):
+        total_ns += max(0, until_ns - max(since_ns, end_ns))
+        end_ns = max(end_ns, until_ns)
+    return total_ns
+
+
+class _Candidate:
+    """A run of spans with the same cause and member."""
+
+    def __init__(self, spans: Sequence[Span]) -> None:
+        self.spans, self.rule, self.node = spans, RULES[spans[0].cause], spans[0].node
+        self.since_ns = spans[0].since_ns
+        self.until_ns = max(span.until_ns if span.is_past else max(span.until_ns, span.last_ns) for span in spans)
+        self.held_s = sum(span.held_s for span in spans if not span.is_past)
+        self.is_lasting = any(span.is_lasting for span in spans)
+        is_proved = any(span.is_past and not span.is_probable for span in spans)
+        lost_s = sum(span.held_s for span in spans if span.is_lost)
+        self.is_essential = is_proved or self.is_lasting or lost_s >= FOR_S
+
+    def touches(self, other: "_Candidate", slack_ns: int = JOIN_NS) -> bool:
+        return self.since_ns - slack_ns <= other.until_ns and other.since_ns <= self.until_ns + slack_ns
+
+    def explains(self, other: "_Candidate") -> bool:
+        return other.rule.name in self.rule.explains and self.node == other.node and self.touches(other)
+
+
+def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault, ...]:
+    """Return at least one fault, in the order in which they began. An effect is a fault if no cause accounts for it.
+
+    is_exact: the source has proved each span, so that even the shortest counts
+    """
+    candidates = list(_candidates(spans))
+    causes = [found for found in candidates if found.rule.scope is not Scope.EFFECT]
+    counted = causes if is_exact else _meaningful(causes)
+    effects = [found for found in candidates if found.rule.scope is Scope.EFFECT]
+    accounted = [found for found in causes if found.node or not found.rule.is_planned]
+    for effect in sorted(effects, key=lambda effect: effect.rule.rank):
+        if not _follows_from(effect, accounted if effect.held_s else [*causes, *accounted]):
+            counted, accounted = [*counted, effect], [*accounted, effect]
+    named = [found for found in counted if not any(other.explains(found) for other in counted)]
+    faults = (_fault(found, [other for other in causes if found.explains(other)], named) for found in named)
+    return tuple(sorted(faults, key=lambda fault: (fault.since_ns, fault.node)))
+
+
+def _candidates(spans: Sequence[Span]) -> Iterator[_Candidate]:
+    later = [span for span in spans if span.is_past and RULES[span.cause].refutes]
+
+    def corrected(span: Span) -> Span:
+        for other in later:
+            is_refuted = span.cause == RULES[other.cause].refutes and span.node == other.node and not span.is_past
+            if is_refuted and other.since_ns <= span.found_ns <= other.until_ns:
+                return replace(span, cause=other.cause, is_probable=True)
+        return span
+
+    ordered = sorted(map(corrected, spans), key=lambda span: (span.cause, span.node))
+    for _key, alike in groupby(ordered, lambda span: (span.cause, span.node)):
+        yield from map(_Candidate, runs(alike))
+
+
+def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
+    """Leave out guesses, and what a member only seemed to have for a moment."""
+    solid = [found for found in causes if found.is_essential or found.held_s >= _FLICKER_S] or causes
+
+    def counts(found: _Candidate) -> bool:
+        longest_s = max(other.held_s for other in solid if other.node == found.node and other.touches(found))
+        return found.is_essential or found.held_s >= min(_MEANINGFUL_S, _MEANINGFUL_SHARE * longest_s)
+
+    return list(filter(counts, solid))
+
+
+def _follows_from(effect: _Candidate, causes: Iterable[_Candidate]) -> bool:
+    near = [(cause.since_ns, cause.until_ns) for cause in causes if cause.touches(effect, _AFTERMATH_NS)]
+    return bool(near) and covered_ns([*near, (effect.since_ns, effect.until_ns)]) - covered_ns(near) <= _AFTERMATH_NS
+
+
+def _fault(found: _Candidate, symptoms: Iterable[_Candidate], named: Iterable[_Candidate]) -> Fault:
+    spans = [*found.spans, *(span for symptom in symptoms for span in symptom.spans)]
+    first = min(spans, key=lambda span: (span.is_past, span.since_ns))  # what is found afterwards is dated less exactly
+    last = _last_span(found, spans)
+    # A member that stays lost keeps the time of its loss, even if the reason changes.
+    before = (other for other in named if other.node == found.node and other.spans[-1].is_lost and not other.is_lasting)
+    ends_ns = [other.until_ns for other in before if first.is_lost and other.spans[-1].last_ns < first.found_ns]
+    is_peak_kept = found.rule.scope is Scope.CAUSE
+    measured = max(found.spans, key=lambda span: ((span.value or 0) if is_peak_kept else 0, span.last_ns))
+    is_lasting, since_ns = any(span.is_lasting for span in spans), max([first.since_ns, *ends_ns])
+    return Fault(
+        cause=found.rule.name,
+        node=found.node,
+        since_ns=since_ns,
+        until_ns=None if is_lasting else max(since_ns, last.until_ns),
+        severity=max(span.severity for span in spans),
+        ending=None if is_lasting else min((span.ending for span in spans), key=_ENDINGS.index),
+        is_probable=all(span.is_probable for span in found.spans),
+        is_past=first.is_past,
+        is_begin_seen=first.is_begin_seen,
+        is_end_seen=last.is_end_seen,
+        was_leader=first.was_leader,
+        detail=measured.detail,
+        value=measured.value,
+    )
+
+
+def _last_span(found: _Candidate, spans: Sequence[Span]) -> Span:
+    """Return the span with the end of a fault. An uptime dates that better than the monitor's next connection does."""
+    last = max(spans, key=lambda span: span.until_ns)
+    after_ns = max(last.until_ns - CALM_NS, *(span.since_ns for span in spans))
+    proved = (span for span in found.spans if span.is_past and not span.is_probable and span.until_ns > after_ns)
+    return next(proved, last)

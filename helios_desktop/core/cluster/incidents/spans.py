@@ -1,0 +1,148 @@
+"""Turns the findings of each tick into spans, which are begun, extended and ended, but never revised."""
+
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.facts import KEEP_FIRING_NS, Facts
+from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.incident import Ending, Span
+from helios_desktop.core.model.timestamps import NS
+
+_MAX_TICK_NS: Final = 5 * NS
+"""More of the time between two ticks does not count as observed. Our choice: two late ticks are enough for an alert."""
+_UNSEEN_NS: Final = 15 * NS
+"""After three of a gateway's status periods without a view of the trouble, the time of its end is unknown."""
+_FOUND_NS: Final = 4 * NS
+"""What seems to begin this soon after the first status can be older: a rule needs two measurements, 2 s apart."""
+_NOTICED_NS: Final = 10 * NS
+"""Within two of a gateway's status periods, a change is noticed."""
+_REMEMBERED_NS: Final = 600 * NS
+"""No rule looks further back than a crash loop does."""
+_SEVERITIES: Final = {Health.CRITICAL: Severity.CRITICAL, Health.DEGRADED: Severity.WARNING}
+
+
+class Tick:
+    """What the rules have found at one tick.
+
+    spans:  a new span for each finding and member, by its key; causes come before effects
+    is_exact: the source reports each change at its true time, so that nothing happens between two ticks
+    """
+
+    def __init__(self, facts: Facts, findings: Iterable[Finding]) -> None:
+        self.facts, self.now_ns = facts, facts.now_ns
+        self.is_exact = facts.evidence.capabilities.has_hindsight
+        self.spans: dict[tuple[object, ...], Span] = {}
+        self.findings: list[tuple[Span, Finding]] = []
+        for finding in findings:
+            for span in self._new_spans(finding):
+                self.spans.setdefault(span.key, span)
+                self.findings.append((span, finding))
+
+    def continued(self, span: Span) -> Span:
+        """Return a span as it is after this tick. Missing data does not end a span."""
+        if not span.is_open:
+            return span
+        gap_ns = max(0, self.now_ns - span.last_ns)
+        if (found := self.spans.get(span.key)) is not None:
+            is_milder = RULES[span.cause].scope is Scope.CAUSE and (found.value or 0) < (span.value or 0)
+            measured = span if is_milder else found
+            return replace(
+                span,
+                until_ns=max(span.until_ns, found.until_ns),
+                last_ns=self.now_ns,
+                held_s=span.held_s + (gap_ns if self.is_exact else min(gap_ns, _MAX_TICK_NS)) / NS,
+                lingers_ns=found.lingers_ns,
+                detail=measured.detail,
+                value=measured.value,
+            )
+        if span.is_past:
+            return replace(span, is_open=False)
+        if not (self.is_exact or self._is_replaced(span) or RULES[span.cause].is_visible(self.facts, span.node)):
+            return span
+        observed_ns = gap_ns if self.is_exact else min(gap_ns, NS)
+        span = replace(span, until_ns=span.until_ns + observed_ns, held_s=span.held_s + observed_ns / NS, is_open=False)
+        return replace(span, is_end_seen=self.is_exact or gap_ns <= _UNSEEN_NS, ending=self._ending(span))
+
+    def remembered(self) -> tuple[Span, ...]:
+        """Return `ClusterState.recent_findings` after this tick."""
+        recent = self.facts.state.recent_findings
+        latest = {(span.cause, span.node, span.is_past): span for span in recent}
+        for span in self.spans.values():
+            old = latest.get((span.cause, span.node, span.is_past), span)
+            since_ns = old.since_ns if self.now_ns - old.last_ns <= KEEP_FIRING_NS else span.since_ns
+            latest[span.cause, span.node, span.is_past] = replace(span, since_ns=since_ns)
+        return tuple(span for span in latest.values() if self.now_ns - span.last_ns <= _REMEMBERED_NS)
+
+    def _new_spans(self, finding: Finding) -> Iterator[Span]:
+        rule, now_ns = RULES[finding.cause], self.now_ns
+        since_ns = min(finding.since_ns or now_ns, now_ns)
+        lingers_ns = 0 if self.is_exact else finding.lingers_ns or rule.lingers_ns
+        severity = finding.severity or _SEVERITIES.get(finding.level, Severity.NOTICE)
+        if rule.is_planned and finding.level is not Health.CRITICAL:
+            severity = Severity.NOTICE
+        can_be_lost = rule.scope is Scope.CAUSE and finding.level is not Health.HEALTHY
+        for node in ("",) if rule.scope is Scope.EFFECT or not finding.nodes else finding.nodes:
+            member = self.facts.members.get(node) if can_be_lost else None
+            is_lost = member is not None and member.is_lost
+            span = Span(
+                cause=finding.cause,
+                node=node,
+                severity=severity,
+                is_probable=finding.is_probable,
+                is_lost=is_lost,
+                is_past=finding.until_ns is not None,
+                since_ns=since_ns,
+                until_ns=max(since_ns, min(finding.until_ns or now_ns - lingers_ns, now_ns)),
+                found_ns=now_ns,
+                last_ns=now_ns,
+                lingers_ns=lingers_ns,
+                is_begin_seen=(member is None or member.is_begin_seen)
+                and self._is_begin_seen(finding, is_lost=is_lost),
+                was_leader=self.leader_before(since_ns, _NOTICED_NS) == node,
+                detail=finding.detail,
+                value=finding.value,
+            )
+            yield replace(span, ending=self._ending(span)) if span.is_past else span
+
+    def leader_before(self, at_ns: int, within_ns: int) -> str | None:
+        """Return the last leader before a time, if it still led `within_ns` before that."""
+        for span in reversed(self.facts.state.leaderships[-20:]):
+            if max(span.since_ns, span.elected_ns or 0) < at_ns:
+                return span.leader if (span.until_ns or at_ns) >= at_ns - within_ns else None
+        return None
+
+    def _is_replaced(self, span: Span) -> bool:
+        """Return whether the rules now say something else about the member, which hides the old finding."""
+        return any(
+            other.cause == span.cause or (other.is_lost and RULES[span.cause].scope is Scope.CAUSE)
+            for other in self.spans.values()
+            if other.node == span.node
+        )
+
+    def _ending(self, span: Span) -> Ending:
+        rule, state = RULES[span.cause], self.facts.state
+        if rule.is_permanent:
+            return Ending.EXPIRED
+        if span.node and span.node not in state.members:
+            return Ending.REMOVED
+        restarts = (change for change in state.changes if (change.kind, change.node) == ("restarted", span.node))
+        has_restarted = any(span.since_ns <= change.at_ns and change.after_ns <= span.until_ns for change in restarts)
+        return Ending.RESTARTED if has_restarted and rule.scope is Scope.CAUSE else Ending.RECOVERED
+
+    def _is_begin_seen(self, finding: Finding, *, is_lost: bool) -> bool:
+        """Return whether the monitor watched before the finding began, and would have found it earlier."""
+        state, rule, since_ns = self.facts.state, RULES[finding.cause], finding.since_ns
+        if self.is_exact:
+            return since_ns is not None
+        first_ns = min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=self.now_ns)
+        watched_ns = max([first_ns, *(span.until_ns or 0 for span in state.blind_spans[-1:])])
+        if since_ns is None:
+            # A rule needs several reports to find a disturbance, so that is older than its finding.
+            return not (rule.disturbs or rule.is_slowness) and self.now_ns >= watched_ns + _NOTICED_NS
+        # A lost member is known to have taken part until then.
+        return since_ns > first_ns and (is_lost or not watched_ns - NS <= since_ns < watched_ns + _FOUND_NS)

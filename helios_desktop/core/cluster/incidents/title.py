@@ -1,0 +1,114 @@
+"""Words the faults of an incident as one phrase."""
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby, pairwise
+from typing import Final
+
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.model.incident import Ending, Fault, Title, nodes_of
+from helios_desktop.core.model.sentences import plural
+from helios_desktop.core.model.timestamps import NS
+
+_MAX_PARTS: Final = 3
+_TOGETHER_NS: Final = 6 * NS
+"""A gateway reports every 5 s, so the order of two faults that are this close is unknown."""
+
+Part = Sequence[Fault]
+"""Faults with the same cause, which one phrase describes."""
+
+
+def title_of(faults: Sequence[Fault]) -> Title:
+    """Return the title. If there are too many faults for one line, those that matter least are only counted."""
+    over = [fault for fault in faults if fault.until_ns is not None]
+    lasting = [fault for fault in faults if fault.until_ns is None]
+    again = {_trouble(fault) for fault in lasting}
+    earlier = parts_of([fault for fault in over if _trouble(fault) not in again])
+    parts = parts_of(faults)
+    return Title(
+        _joined([*earlier, *_by_cause(lasting)], is_present=True),
+        _joined(parts),
+        _joined(parts, is_timed=True),
+        has_duration=len(parts) > 1 or RULES[faults[0].cause].has_duration,
+    )
+
+
+def _trouble(fault: Fault) -> tuple[str, str]:
+    """Return what a fault shares with its repeats. A disturbance is found now on one member, now on another."""
+    return fault.cause, "" if RULES[fault.cause].disturbs else fault.node
+
+
+def parts_of(faults: Sequence[Fault]) -> list[Part]:
+    """Group faults in the order of time. A fault that comes again belongs to the part of its first time."""
+    first = {_trouble(fault): fault for fault in reversed(faults)}
+    distinct = (fault for fault in faults if first[_trouble(fault)] is fault)
+    parts: list[Part] = []
+    for _key, alike in groupby(distinct, lambda fault: (fault.cause, fault.is_probable)):
+        part = list(alike)
+        parts += [part] if _is_one_at_a_time(part) else by_time(part)
+    return [[fault for fault in faults if first[_trouble(fault)] in part] for part in parts]
+
+
+def _by_cause(faults: Sequence[Fault]) -> list[Part]:
+    causes = dict.fromkeys(fault.cause for fault in faults)
+    return [[fault for fault in faults if fault.cause == cause] for cause in causes]
+
+
+def by_time(faults: Part) -> Iterator[Part]:
+    """Yield the faults that began together, oldest first."""
+    while faults:
+        together = [fault for fault in faults if fault.since_ns - faults[0].since_ns <= _TOGETHER_NS]
+        yield together
+        faults = faults[len(together) :]
+
+
+def _is_one_at_a_time(part: Part) -> bool:
+    """Return whether uptimes prove that several members were restarted, each after the one before was back."""
+    is_apart = all(first.until_ns and first.until_ns <= second.since_ns for first, second in pairwise(part))
+    return len(nodes_of(part)) > 1 and is_apart and all(fault.ending is Ending.RESTARTED for fault in part)
+
+
+def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool = False) -> str:
+    worst = sorted(parts, key=lambda part: max(fault.weight for fault in part))[-_MAX_PARTS:]
+    # What lasts is always named, because an alert may be about it.
+    shown = [part for part in parts if part in worst or (is_present and part[0].until_ns is None)]
+    text = phrase(shown[0], is_present=is_present, is_timed=is_timed)
+    for (before, *_), part in pairwise(shown):
+        if is_present and part[0].until_ns is None:
+            word = "and" if before.until_ns is None else "and now"
+        else:
+            word = "then" if part[0].since_ns - before.since_ns > _TOGETHER_NS else "and"
+        text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
+    more = sum(len(part) for part in parts if part not in shown)
+    return f"{text}, with {plural(more, 'more fault')}" if more else text
+
+
+def phrase(part: Part, *, is_present: bool = False, is_timed: bool = False) -> str:
+    """Return the words of the rule for a part. `is_present`: in the present tense, if the part lasts."""
+    rule, nodes, is_in_turn = RULES[part[0].cause], nodes_of(part), _is_one_at_a_time(part)
+    duration = duration_of(part) if is_timed and not is_in_turn else ""
+    text = rule.phrase(
+        nodes,
+        max(part, key=lambda fault: fault.weight).detail,
+        is_probable=not {fault.node for fault in part} <= {fault.node for fault in part if not fault.is_probable},
+        is_over=not is_present or all(fault.until_ns is not None for fault in part),
+        duration=duration and f" {duration}",
+    )
+    if all(fault.ending is Ending.REMOVED for fault in part) and rule.ends:
+        return f"{text}, until {'it was' if len(nodes) == 1 else 'they were'} removed"
+    return f"{text}, one at a time" if is_in_turn else text
+
+
+def duration_of(part: Part) -> str:
+    """Return how long a part lasted, such as `for at least 20 s`; "" if it lasts, or took less than a second."""
+    ends_ns = [fault.until_ns for fault in part if fault.until_ns is not None]
+    if len(ends_ns) < len(part) or max(ends_ns) - part[0].since_ns < NS:
+        return ""
+    is_uneven = max(max(ends_ns) - min(ends_ns), part[-1].since_ns - part[0].since_ns) > _TOGETHER_NS
+    if len(part) > len({fault.node for fault in part}):
+        word = "on and off for"
+    elif not all(fault.is_begin_seen and fault.is_end_seen for fault in part):
+        word = "for at least"
+    else:
+        word = "for up to" if is_uneven or all(fault.is_past for fault in part) else "for"
+    return f"{word} {length_text(part[0].since_ns, max(ends_ns))}"

@@ -1,0 +1,24 @@
+"""Builds incidents for the tests of what shows them."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from helios_desktop.core.cluster.incidents.title import title_of
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.model.incident import Fault, Incident, Title
+
+
+def incident_of(
+    cause: str, nodes: Sequence[str] = (), since_ns: int = 0, until_ns: int | None = None, **fields: Any
+) -> Incident:
+    """Return an incident with the same fault for each member. `fields` are those of `Fault` or of `Incident`."""
+    of_fault = {name: fields.pop(name) for name in Fault.__struct_fields__ if name in fields}
+    faults = tuple(
+        Fault(cause=cause, node=node, since_ns=since_ns, until_ns=until_ns, **of_fault) for node in nodes or [""]
+    )
+    defaults = {
+        "subject": faults[0].node or cause,
+        "is_closed": until_ns is not None,
+        "title": title_of(faults) if cause in RULES else Title(),
+    }
+    return Incident(opened_ns=since_ns, faults=faults, **defaults | fields)
