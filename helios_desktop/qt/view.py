@@ -16,6 +16,8 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.sources.registry import SOURCES
+from helios_desktop.core.sources.source import Wording
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import connection_summary
 
@@ -103,9 +105,14 @@ class ViewContext(QObject):
         return isinstance(self._source, Replay)
 
     @property
+    def wording(self) -> Wording:
+        """The texts that depend on the source of the cluster."""
+        return SOURCES[self.state.source].wording
+
+    @property
     def has_graphs(self) -> bool:
         """False for logs, which have no measurements."""
-        return not self.state.has_hindsight
+        return self.state.reports_replication
 
     @property
     def node(self) -> str | None:

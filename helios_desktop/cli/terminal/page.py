@@ -19,6 +19,7 @@ from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.registry import SOURCES
 
 RANGES: Final = ((600, "10 minutes"), (3600, "hour"), (60, "minute"), (300, "5 minutes"))
 _WIDE: Final = 100
@@ -208,8 +209,7 @@ def _graphs(moment: Moment, choices: Choices, width: int, room: int) -> list[Con
     if width < _MIN_GRAPH_WIDTH or room < _MIN_GRAPH_HEIGHT + _MIN_LIST_HEIGHT - 1:
         return []
     range_s, range_name = _range(moment, choices)
-    absence = "Logs contain no measurements" if moment.state.has_hindsight else "No member metrics"
-    graphs = member_graphs(moment, range_s) or [MemberGraph(absence, "", {})]
+    graphs = member_graphs(moment, range_s) or [MemberGraph(SOURCES[moment.state.source].wording.no_graphs, "", {})]
     graph = graphs[choices.graph % len(graphs)]
     count, fixed = len(graph.names(moment)) + 1, FIXED_ROWS + 2
     rows_each = max(1, min(_MAX_ROWS_PER_GRAPH, (room - fixed - 2 * _MIN_LIST_HEIGHT) // max(count, 4)))

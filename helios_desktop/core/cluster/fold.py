@@ -255,7 +255,7 @@ def _identify_members(state: ClusterState, report: MemberReport) -> ClusterState
     unknown = [
         observer
         for observer in state.observers.values()
-        if observer.node is None and observer.capabilities.is_own_process and observer.other_cluster is None
+        if observer.node is None and observer.capabilities.lists_servers and observer.other_cluster is None
     ]
     if not unknown or report.members is None:
         return state
@@ -300,7 +300,7 @@ def _connection_events(
         before.connection.cause,
         before.connection.attempt,
     )
-    if is_same or before.capabilities.has_hindsight:
+    if is_same or not before.capabilities.has_connection:
         return []
     event_type = "connection"
     if change.phase is Phase.REJECTED or (change.phase is Phase.LIVE and change.cause in _REJECTED_WHILE_LIVE):
@@ -339,7 +339,7 @@ def _fold_tick(state: ClusterState, observation: Observation) -> Step:
     """Apply a tick: update rates, detect timeouts, and compute the view."""
     now_ns = observation.received_ns
     changed: dict[str, ObserverState] = {}
-    suspended = inferred_events.monitor_suspended(state, observation)
+    suspended = None if state.has_hindsight else inferred_events.monitor_suspended(state, observation)
     events = [event for event in (inferred_events.clock_changed(observation), suspended) if event is not None]
     for name, before in state.observers.items():
         after = sample_resting(apply_tick(before, now_ns), now_ns)

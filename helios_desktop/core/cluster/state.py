@@ -391,6 +391,26 @@ class ClusterState(Struct, frozen=True, gc=False):
         """Whether it is known from logs: see `Capabilities`."""
         return any(observer.capabilities.has_hindsight for observer in self.observers.values())
 
+    @property
+    def has_connections(self) -> bool:
+        """Whether the reports arrive over connections."""
+        return all(observer.capabilities.has_connection for observer in self.observers.values())
+
+    @property
+    def reports_replication(self) -> bool:
+        """Whether lag, links and writes can be known."""
+        return all(observer.capabilities.reports_replication for observer in self.observers.values())
+
+    @property
+    def lists_servers(self) -> bool:
+        """Whether the addresses in `members` are those of the servers."""
+        return any(observer.capabilities.lists_servers for observer in self.observers.values())
+
+    @property
+    def source(self) -> str:
+        """The name of the cluster's source, and not that of a gateway that passes on its observations."""
+        return next((observer.source for observer in self.observers.values() if observer.source), "")
+
     def role_text(self, role: Role) -> str:
         """Return what the role of one of its members is called, in lower case."""
         return next(

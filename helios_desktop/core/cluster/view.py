@@ -88,7 +88,7 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
                 _after(inferred("term_change", "", TermChange(state.term, term), observation, old.last_report), before)
             )
         state = replace(state, term=term)
-    is_due = has_status and not after.capabilities.is_own_process and state.now_ns - _updated_ns(state) > _REFRESH_NS
+    is_due = has_status and after.capabilities.has_topics and state.now_ns - _updated_ns(state) > _REFRESH_NS
     is_due = is_due or new.conditions is not old.conditions
     if after.connection.is_catching_up or not (
         is_due or state.members is not members or _shape(before) != _shape(after)

@@ -311,13 +311,12 @@ def _quality_line(observer: ObserverState, state: ClusterState) -> str:
     gaps = _count_gaps(observer, state)
     if gaps:
         parts.append(plural(gaps, "gap"))
-    is_polled = observer.capabilities.is_own_process  # all its messages are responses
-    if not is_polled:
+    if observer.capabilities.has_topics:  # otherwise all messages are responses, and all changes are inferred
         parts.append(plural(counters.pushed, "notification"))
-    if counters.inferred and not is_polled:  # only changes that the gateway should have pushed
-        parts.append(f"{plural(counters.inferred, 'change')} inferred")
-    if counters.rest_responses and not is_polled:
-        parts.append(plural(counters.rest_responses, "REST response"))
+        if counters.inferred:
+            parts.append(f"{plural(counters.inferred, 'change')} inferred")
+        if counters.rest_responses:
+            parts.append(plural(counters.rest_responses, "REST response"))
     if observer.traffic.clock_offset_ns is not None:
         parts.append(f"clock skew {signed_text(latency_text, round(observer.traffic.clock_offset_ns / _NS_PER_MS))}")
     return f"{name}: " + ", ".join(parts)

@@ -38,6 +38,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.observation import Observation, as_quoted
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
 from helios_desktop.core.system.threads import IsCancelled, Progress
@@ -55,7 +56,6 @@ _NAME_LENGTH: Final = 18
 TEMPLATE: Final = "report.html.j2"
 STYLE: Final = "report.css"
 _NOTABLE: Final = frozenset({Severity.NOTICE, Severity.WARNING, Severity.CRITICAL})
-_FROM_LOGS: Final = "Source: logs, which show faults and elections, but neither metrics nor successful writes"
 _PARTS_PER_WRITE: Final = 100
 _SIGNS: Final = {
     "critical": "M3 3L13 13M13 3L3 13",
@@ -163,10 +163,10 @@ def _template_values(
         "names": short_names(node for session in sessions for node in session.end.members),
         "lines": sorted(shown, key=lambda line: line.at_ns),
         "more_lines": len(lines) - len(shown),
-        "source": _FROM_LOGS if summary.end.has_hindsight else _source_text(sessions, missing, summary.end.server),
+        "source": SOURCES[summary.end.source].wording.origin or _source_text(sessions, missing, summary.end.server),
         "checked": checked,
         "remarks": manifest.remarks[:MAX_ROWS],
-        "has_hindsight": summary.end.has_hindsight,
+        "has_connections": summary.end.has_connections,
         "blind_spot": summary.end.health.blind_spot,
         "events_note": note,
         "events": events,

@@ -26,6 +26,7 @@ from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.sentences import members_text, names_text, plural
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.registry import SOURCES
 
 _DESCRIBED: Final = ("term", "commit_rate")
 """These graphs have no worst value. The sentences about the leader and the writes cover them."""
@@ -146,10 +147,8 @@ def _members_text(summary: RangeSummary) -> str:
     never = [node for node in nodes if not known_ns[node]]
     partly = [node for node in nodes if node not in steady and node not in never]
     reporting = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
-    # A quiet log does not prove that its member took part.
-    verdict = "The logs do not show {} down or cut off." if summary.end.has_hindsight else "{} took part throughout."
-    names = members_text(steady, "or" if summary.end.has_hindsight else "and")
-    sentences = [verdict.format(names)] if steady else []
+    wording = SOURCES[summary.end.source].wording
+    sentences = [wording.steady.format(members_text(steady, wording.steady_conjunction))] if steady else []
     if partly:
         longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))
         sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly)} took part.")
@@ -186,12 +185,10 @@ def _leader_text(summary: RangeSummary) -> str:
 
 
 def _writes_text(summary: RangeSummary) -> str:
-    if summary.end.has_hindsight:
-        return "Logs do not show whether writes worked."
     rises = (rise for session in summary.sessions for rise in session.end.writes.rises)
     last_ns = max((rise.at_ns for rise in rises if rise.at_ns > summary.sessions[0].since_ns), default=None)
     if last_ns is None:
-        return "No write was seen, so it is unknown whether writes worked."
+        return SOURCES[summary.end.source].wording.no_writes
     idle_ns = summary.sessions[-1].until_ns - last_ns
     if _unknown_ns(summary, _observed_ns(summary) - idle_ns):
         return f"Writes were applied, but none in the last {age_text(idle_ns)}. No outage was seen."

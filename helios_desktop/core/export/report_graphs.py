@@ -432,7 +432,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         if story is not None and node in story.incident.nodes and all(bar.kind != "lost" for bar in bars):
             add_bar(bars, "affected", story.span_ns, span, clock, story.label)
     colours, during = member_colours(nodes), None if story is None else story.span_ns
-    if summary.end.has_hindsight:  # without graphs, nothing else would show the outages
+    if not summary.end.reports_replication:  # without graphs, nothing else would show the outages
         stops = [bar for bar in _shades(summary, span, clock) if bar.kind == "stop"]
         for bar in stops:
             bar.kind, bar.text = "lost", bar.title.rpartition(", ")[2]

@@ -17,6 +17,7 @@ from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Ending, Incident, Outage
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.sentences import as_sentence
+from helios_desktop.core.sources.registry import SOURCES
 
 SUMMARY_TYPES: Final = INCIDENT_TYPES | {"peer_change"}
 _BRIEF_S: Final = 2
@@ -130,7 +131,7 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
     if not summary.incidents:
         if not summary.has_leaders:
             return "Unknown", f"No {summary.end.server} reported a leader in this range."
-        title = "No incidents in the logs" if summary.end.has_hindsight else "No incidents"
+        title = SOURCES[summary.end.source].wording.no_incidents
         return title, as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
     main = max(reversed(summary.incidents), key=importance)
     incident, more = main.incident, len(summary.incidents) - 1

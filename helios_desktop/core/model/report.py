@@ -92,15 +92,21 @@ class Capabilities(Struct, frozen=True, gc=False):
     server:             what messages call it: "member", or "server" for a gateway, a recorder or the demo server
     is_own_process:     the server is the member itself, so that they run and stop together
     has_hindsight:      it reads logs of the past. It reports each change at its true time, and proves all faults and
-                        outages itself, as conditions. There is no connection, and a tick only after a change
+                        outages itself, as conditions. There is a tick only after a change
+    has_connection:     its reports arrive over a connection, which can fail and has statistics
+    lists_servers:      its member list has the addresses of the other servers, so the user needs to name only one
+    detects_freeze:     a process that hangs is reported as `Cause.NO_RESPONSE`, so other timeouts are the network's
+    checks_quorum:      a leader steps down if it gets no messages from a majority
     status_period_ns:   how often a status arrives
     contact_timeout_ns: a peer that has been silent for this long is lost
     slowdown:           it is polled this many times less often than usual. The two times above include that
-    has_topics:         the user can subscribe to topics
+    has_topics:         it pushes messages, to whose topics the user can subscribe. Otherwise it only responds
     pushes_changes:     it reports role changes, snapshots and metrics when they happen, and only then
     names_leader:       a follower reports which member leads
     reports_candidates: False if `Role.CANDIDATE` only means that a voter knows no leader. It may just vote for another
     reports_latency:    a leader reports the latency of its RPCs
+    reports_replication: it reports indices and contacts, from which lag, links, writes and their graphs follow
+    reports_measurements: a `Measurement` is to be expected, which shows pending writes and broken links
     numbers_messages:   lost messages are counted, and not estimated
     dialect:            the variant of its protocol, only to be shown
     without_metrics:    what cannot be seen if a member serves no metrics, and what helps; "" if it has none anyway
@@ -111,6 +117,10 @@ class Capabilities(Struct, frozen=True, gc=False):
     server: str = "server"
     is_own_process: bool = False
     has_hindsight: bool = False
+    has_connection: bool = True
+    lists_servers: bool = False
+    detects_freeze: bool = False
+    checks_quorum: bool = False
     status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
     contact_timeout_ns: int = 4 * NS
     slowdown: Slowdown = 1
@@ -119,6 +129,8 @@ class Capabilities(Struct, frozen=True, gc=False):
     names_leader: bool = True
     reports_candidates: bool = True
     reports_latency: bool = True
+    reports_replication: bool = True
+    reports_measurements: bool = False
     numbers_messages: bool = False
     dialect: str = ""
     without_metrics: str = ""

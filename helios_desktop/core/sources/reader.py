@@ -22,6 +22,7 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
     is_error:         a response with an error status
     is_partly_parsed: parts of it had a wrong type or were too large, and are left out
     is_out_of_order:  it is older than what is known, or arrived before, and was ignored
+    is_status_withdrawn: the last status was true until now, and nothing is known from now on
     rtt_ns, clock_offset_ns: see `Traffic`; both are only used if `rtt_ns` is not None
 
     Only for sources that push messages:
@@ -43,6 +44,7 @@ class Reading(Struct, Generic[M], frozen=True, gc=False):
     is_error: bool = False
     is_partly_parsed: bool = False
     is_out_of_order: bool = False
+    is_status_withdrawn: bool = False
     rtt_ns: int | None = None
     clock_offset_ns: int | None = None
     frame: DecodedFrame | None = None

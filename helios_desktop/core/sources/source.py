@@ -3,7 +3,7 @@
 A source has a folder of its own. It produces observations; its reader turns them into the report of a member
 (`core/model/report.py`), live and in a replay alike. Each class below states what all sources of its kind guarantee:
 
-    Source               a name and a reader
+    Source               a name, a reader and its wording
       FileSource         reads files: etcd's logs
       LiveSource         has addresses, sessions and a connection check
         GatewaySource    connects to a service in front of the cluster: Helios
@@ -170,6 +170,28 @@ OnProgress = Callable[[int, int], None]
 
 
 @dataclass(frozen=True, kw_only=True)
+class Wording:
+    """The texts that differ between sources.
+
+    address: the label of `ListedMember.address`
+    begin:   the first entry of the timeline; "" for the start of the monitor
+    origin:  what a report is based on; "" for the numbers of servers and messages
+    steady:  says that no loss of the members `{}` is known. Their names are joined with `steady_conjunction`
+    """
+
+    address: str = "Raft"
+    begin: str = ""
+    close: str = "Close recording"
+    in_recording: str = "in a recording"
+    no_graphs: str = "No member metrics"
+    no_incidents: str = "No incidents"
+    no_writes: str = "No write was seen, so it is unknown whether writes worked."
+    origin: str = ""
+    steady: str = "{} took part throughout."
+    steady_conjunction: str = "and"
+
+
+@dataclass(frozen=True, kw_only=True)
 class Source:
     """A kind of observations.
 
@@ -179,6 +201,7 @@ class Source:
 
     name: str
     reader: Reader[Any]
+    wording: Wording = Wording()
 
 
 @dataclass(frozen=True, kw_only=True)

@@ -201,11 +201,12 @@ class EventDetails(DetailsPage):
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]
 
     def _facts(self, event: Event) -> str:
+        is_received = self._view.state.has_connections
         facts = (
             ("Type", event.type),
             ("Severity", severity_name(event.severity)),
             (
-                "Time" if self._view.state.has_hindsight else "Received",
+                "Received" if is_received else "Time",
                 date_time_text(event.at_ns, TimeStyle.UTC, digits=9, with_zone=True),
             ),
             ("Local time", time_text(event.at_ns, TimeStyle.LOCAL, digits=9, with_zone=True)),
@@ -213,8 +214,7 @@ class EventDetails(DetailsPage):
             ("Node", event.node),
             ("Source", title_of(event.observer, self._view.state)),
         )
-        is_logged = self._view.state.has_hindsight
-        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts if value or not is_logged])
+        return lines([DetailLine(name, "", value or UNKNOWN) for name, value in facts if value or is_received])
 
     def _follow_link(self, link: str) -> None:
         if link.startswith(_EVENT):

@@ -118,7 +118,9 @@ class NodeDetails(DetailsPage):
                 shorten(self._comparison(node)),
                 section("Latency of its RPCs", lines(list(_latencies(own)), 120)),
                 section("Custom metrics", lines(list(_metrics(own)), 120)),
-                shorten(section("Connection from this machine", "" if state.has_hindsight else self._connection(node))),
+                shorten(
+                    section("Connection from this machine", self._connection(node) if state.has_connections else "")
+                ),
                 section("Addresses", self._addresses(node)),
                 section("Starts and stops", lines(list(_history(node, view.times)), 168)),
                 section("JSON", self._raw_status()),
@@ -141,7 +143,7 @@ class NodeDetails(DetailsPage):
             if name == node.id:
                 at = short_time(gateway.report.reported_ns or None, now_ns, view.times)
                 yield DetailLine(name, *_own_report(gateway), at)
-            elif state.has_hindsight:
+            elif not state.reports_replication:
                 continue  # what a peer has logged is in the incidents
             elif name in links:
                 link = links[name]
@@ -191,7 +193,7 @@ class NodeDetails(DetailsPage):
         if source is None or own is None:
             return None
         addresses = source.config.addresses
-        if own.capabilities.is_own_process and addresses:
+        if own.capabilities.lists_servers and addresses:
             # The other members come from the member list.
             return replace(parse_address(own.name), scheme=addresses[0].scheme, source=addresses[0].source)
         return next(
@@ -199,18 +201,12 @@ class NodeDetails(DetailsPage):
             addresses[0] if len(addresses) == 1 else None,
         )
 
-    @property
-    def _has_own_servers(self) -> bool:
-        """Whether the members answer themselves, without gateways."""
-        return any(observer.capabilities.is_own_process for observer in self._view.state.observers.values())
-
     def _addresses(self, node: NodeState) -> str:
-        gateway = self._address()
-        found = [("Gateway", "" if gateway is None else str(gateway)), ("Raft", node.address)]
-        if self._has_own_servers:
-            found = [("Client URL", node.address), ("Member ID", node.member_id)]
-        if self._view.state.has_hindsight:
-            found = [("Host", node.address.removesuffix(":")), ("Member ID", node.member_id)]
+        found = [(self._view.wording.address, node.address.removesuffix(":"))]
+        if self._view.state.lists_servers:
+            found.append(("Member ID", node.member_id))
+        else:
+            found.insert(0, ("Gateway", str(self._address() or "")))
         if self.title != node.id:
             found.insert(0, ("Name", node.id))
         return lines([DetailLine(name, address or UNKNOWN) for name, address in found], 120)

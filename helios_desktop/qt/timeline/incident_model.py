@@ -214,8 +214,8 @@ class IncidentModel(QAbstractItemModel):
             return []
         if source.config.environment == "DEMO":
             sentence = "Demo started."
-        elif self._view.state.has_hindsight:
-            sentence = "The logs begin."
+        elif begin := self._view.wording.begin:
+            sentence = begin
         elif source.history is not None:
             sentence = "Recording started."
         else:

@@ -158,7 +158,7 @@ class Banner(QFrame):
     def _find_problem(self) -> ConnectionProblem | None:
         """Return the most severe problem of a connection, unless the header shows it."""
         view = self._view
-        if view.source is None or view.is_past_incident or view.state.has_hindsight:
+        if view.source is None or view.is_past_incident or not view.state.has_connections:
             return None
         problem = self._problems.update(active_observers(view.source.state), view.source.now_ns())
         if problem is None or (view.health.level is Health.UNKNOWN and not view.is_replay):
@@ -195,8 +195,8 @@ class Banner(QFrame):
         others = sorted(view.state.nodes.keys() - observers_by_node(view.state.observers.values()).keys())
         if only is None or only.node is None or not others or only.name in self._dismissed:
             return False
-        if only.capabilities.is_own_process:
-            return False  # the addresses of the others are in its member list
+        if only.capabilities.lists_servers:
+            return False
         if only.name != self._only_gateway:
             self._only_gateway = only.name
             guessed = guess_gateways(source.config.addresses[0], only.node, view.state)

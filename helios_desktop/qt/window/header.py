@@ -160,10 +160,6 @@ class Header(QWidget):
         live = self._own_live if self._is_past else view.source if view.is_paused else None
         return None if live is None else assess(live.state, live.now_ns())
 
-    @property
-    def _close_text(self) -> str:
-        return "Close logs" if self._view.state.has_hindsight else "Close recording"
-
     def refresh(self) -> None:
         """Update what has changed."""
         view, source = self._view, self._view.source
@@ -215,7 +211,7 @@ class Header(QWidget):
             # In a small window, the health of the live cluster needs the room of the date.
             has_date = self.width() >= _DATE_FROM_PX
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
-            self.pause.show_parts(self._close_text if self._own_live is None else "Go live", "")
+            self.pause.show_parts(self._view.wording.close if self._own_live is None else "Go live", "")
             self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
@@ -251,10 +247,11 @@ class Header(QWidget):
     def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:
         view = self._view
         live = self._own_live
-        where = "in the logs" if view.state.has_hindsight else "in a recording"
-        when = where if live is None else _ago_text(live.now_ns() - story.span_ns[1])
+        when = view.wording.in_recording if live is None else _ago_text(live.now_ns() - story.span_ns[1])
         self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
-        self.pause.show_parts(self._close_text if live is None else "Go live", "", "" if live is None else "Esc")
+        self.pause.show_parts(
+            self._view.wording.close if live is None else "Go live", "", "" if live is None else "Esc"
+        )
         self.badge.show_text(environment, view.theme.on_accent, view.theme.accent_fill)
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:

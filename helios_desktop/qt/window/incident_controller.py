@@ -139,7 +139,7 @@ class IncidentController:
             worst = max(rows, key=lambda row: (row.severity, row.at_ns))
             self._panels.timeline.header.choose_tab(Tab.INCIDENTS)
             self._show_past(worst.incident, worst.last_ns if worst.incident.until_ns is None else None)
-        elif self._view.state.has_hindsight and (replay := self._replays.replay) is not None:
+        elif not self._view.has_graphs and (replay := self._replays.replay) is not None:
             self._replays.seek(replay.last_ns)  # the lanes are dimmed after the time that is shown
 
     def _stop_finding(self) -> None:

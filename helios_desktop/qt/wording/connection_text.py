@@ -92,7 +92,7 @@ def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
         for observer in state.observers.values()
         if observer.connection.phase is not Phase.CLOSED
         or observer.node in state.members
-        or (observer.node is None and (is_offline or not observer.capabilities.is_own_process))
+        or (observer.node is None and (is_offline or not observer.capabilities.lists_servers))
     )
 
 

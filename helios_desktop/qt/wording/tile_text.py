@@ -127,7 +127,7 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
     values = tuple(_values(node, state, role, now_ns, is_past=is_past))
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
     parts: tuple[str, ...] = ()
-    if node.lag is None and not state.has_hindsight and node.id not in observers_by_node(state.observers.values()):
+    if node.lag is None and state.reports_replication and node.id not in observers_by_node(state.observers.values()):
         values, parts = (), _parts("Not monitored", node.address)
     age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
     if is_past:
@@ -147,10 +147,10 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         is_old = observer.connection.opened_ns is None or observer.report.stopped is not None
     else:
         yield TileValue("Term", _count(node.term), is_old)
-        if role is Role.LEADER and not state.has_hindsight:
+        if role is Role.LEADER and state.reports_replication:
             status = observer.report.status
             yield TileValue("Lag", _count(None if status is None else status.value.unapplied), is_old)
-        elif not state.has_hindsight:
+        elif state.reports_replication:
             is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
             brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
             yield TileValue("Lag", _count(node.lag), is_lag_old, brief=brief)

@@ -116,7 +116,7 @@ async def open_clusters(
         if config.name in configs:
             raise SourceError(f"two clusters are named {config.name}: save one of them under another name")
         configs[config.name] = config
-    polled = sum(SOURCES[config.address.source].reader.capabilities.is_own_process for config in configs.values())
+    polled = sum(not SOURCES[config.address.source].reader.capabilities.has_topics for config in configs.values())
     slowdown = settings.status_period_s or (2 if polled > MANY_CLUSTERS else 1)
     return {
         name: ObservedCluster(dataclasses.replace(config, slowdown=slowdown), SettingsFile(), nats)

@@ -52,7 +52,7 @@ def read(memory: Memory, report: MemberReport, observation: Observation, _others
 
 @pytest.fixture
 def scene(monkeypatch: pytest.MonkeyPatch) -> Scene:
-    reader = Reader(Memory, Capabilities(is_own_process=True, has_topics=False), read)
+    reader = Reader(Memory, Capabilities(is_own_process=True, lists_servers=True, has_topics=False), read)
     monkeypatch.setitem(SOURCES, "plain", dataclasses.replace(SOURCES[""], name="plain", reader=reader))
     made = Scene()
     for member in MEMBERS:

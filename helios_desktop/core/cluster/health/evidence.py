@@ -182,7 +182,7 @@ class Evidence:
         A login with SSH can take many seconds. Other members are tried after the second status of the first one.
         """
         observers = self.state.observers.values()
-        if not self.capabilities.is_own_process or any(
+        if not self.capabilities.lists_servers or any(
             node is not None and observer.node == node and not _is_first_attempt(observer) for observer in observers
         ):
             return False

@@ -39,7 +39,7 @@ def _is_lost_from_start(node: str, evidence: Evidence) -> bool:
     state = evidence.state
     if (before := state.health.members.get(node)) is not None and before.is_lost:
         return not before.is_begin_seen
-    is_older = not state.has_hindsight and not evidence.has_joined(node, evidence.now_ns)
+    is_older = not evidence.has_joined(node, evidence.now_ns)
     return is_older and all(span.reachability is not Reachability.REACHABLE for span in state.role_spans.get(node, ()))
 
 
@@ -168,7 +168,7 @@ def _member_without_contact(node: str, evidence: Evidence, witness: str, contact
     lost_ns, text = shown_by.received_ns - contact.silent_ns, f"does not respond to {witness}"
     if observer is None:
         known = evidence.observers.get(node)
-        if known is not None and not evidence.measurements(node) and evidence.capabilities.is_own_process:
+        if known is not None and not evidence.measurements(node) and evidence.capabilities.reports_measurements:
             lost_ns = min(lost_ns, known.traffic.last_ns or lost_ns)  # a new leader only knows about its own term
         return _member(node, Reachability.UNREACHABLE, text, shown_by, since_ns=lost_ns)
     # After a pause, its first reports can come before the leader's report that it responds again.
@@ -188,7 +188,9 @@ def _running_but_lost(
 
     If it measures its links, and has them all and a leader, it is not partitioned: it hangs, mostly on its disk.
     """
-    is_cut_off = not evidence.capabilities.is_own_process or evidence.has_no_leader(node) or evidence.is_cut_off(node)
+    is_cut_off = (
+        not evidence.capabilities.reports_measurements or evidence.has_no_leader(node) or evidence.is_cut_off(node)
+    )
     rises = evidence.state.writes.rises
     reachability = Reachability.PARTITIONED if is_cut_off else Reachability.UNREACHABLE
     return _member(node, reachability, text, shown_by, role, rises[-1].at_ns if rises and role is Role.LEADER else None)

@@ -272,7 +272,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
             return WriteVerdict(Writes.SLOW, "Writes are slow.", blocked, troubled=troubled)
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
     has_just_connected = all(len(_statuses(evidence, node)) < 2 for node in active)
-    if not is_calm or not active or (has_just_connected and evidence.capabilities.is_own_process):
+    if not is_calm or not active or (has_just_connected and evidence.capabilities.reports_measurements):
         return unknown
     # A cluster with a write every few seconds must not flicker, so this waits for three of its usual pauses.
     gaps_ns = [after.at_ns - before.at_ns for before, after in pairwise(history.rises)]
@@ -281,7 +281,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
         return unknown
     if quiet_ns <= min(3 * usual_ns, _MAX_GAP_NS):
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
-    is_unmeasured = evidence.capabilities.is_own_process and not any(map(evidence.measurements, active))
+    is_unmeasured = evidence.capabilities.reports_measurements and not any(map(evidence.measurements, active))
     if is_unmeasured and len(history.rises) == _KEPT_RISES and usual_ns and quiet_ns <= _SUSPICIOUS_NS:
         text = f"No writes for {age_text(quiet_ns)}. Without metrics, it is unknown whether any are pending."
         return WriteVerdict(Writes.UNKNOWN, text, blocked)
@@ -343,7 +343,7 @@ def _ended_with_leader(evidence: Evidence, leader: str) -> bool:
 
 def _is_warming_up(evidence: Evidence) -> bool:
     """Return whether the monitor has just connected, and what waits on the members is not known yet."""
-    if not evidence.capabilities.is_own_process:
+    if not evidence.capabilities.reports_measurements:
         return False
     # A member that is connected next would begin the wait again, after a moment of "Healthy".
     if all(len(evidence.measurements(node)) > 1 for node in evidence.valid) and not evidence.is_connecting():
@@ -462,7 +462,7 @@ def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
             return Outage((rises[-1].after_ns, rises[-1].at_ns), rises[-1].at_ns)
     after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
     # A monitor that has just connected cannot know whether writes were stalled already.
-    is_new = evidence.capabilities.is_own_process and now_ns - state.writes.since_ns < evidence.paced(_WARM_UP_NS)
+    is_new = evidence.capabilities.reports_measurements and now_ns - state.writes.since_ns < evidence.paced(_WARM_UP_NS)
     is_begin_seen = bool(after_ns) and (bool(rises) or not is_new)
     return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen)
 

@@ -427,7 +427,7 @@ class SeriesStore:
         if (reporter := _find_range_reporter(state)) is not None:
             self._add_ranges(state, reporter)  # a value that is only sent when it changes is valid until the next
         for observer in state.observers.values():
-            if observer.connection.opened_ns is None or observer.capabilities.has_hindsight:
+            if observer.connection.opened_ns is None or not observer.capabilities.has_connection:
                 continue
             key = SeriesKey("messages", "", "value", observer.name)
             self._append(key, observer.traffic.rate_hz, state, observer, now_ns)

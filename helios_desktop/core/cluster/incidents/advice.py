@@ -159,8 +159,8 @@ def _best_server(state: ClusterState, nodes: Sequence[str]) -> ObserverState:
         member = state.health.members.get(observer.node or "")
         is_unfit = member is None or member.is_lost or member.role is Role.LEARNER
         is_leader = member is not None and member.role is Role.LEADER
-        is_gateway = not observer.capabilities.is_own_process
-        return is_gateway, observer.is_down, is_unfit, observer.node in nodes, is_leader, observer.name
+        has_no_programs = not SOURCES[observer.source].reader.programs(observer.capabilities, "")
+        return has_no_programs, observer.is_down, is_unfit, observer.node in nodes, is_leader, observer.name
 
     return min(state.observers.values(), key=doubts, default=ObserverState(""))
 
@@ -275,7 +275,7 @@ def _connection_steps(state: ClusterState) -> Iterator[Step]:
         yield Step(step, ", ".join(names))
     missing = sorted(state.members.keys() - observers_by_node(state.observers.values(), connected_only=True).keys())
     if missing and state.health.leader is None:
-        if any(observer.capabilities.is_own_process for observer in state.observers.values()):
+        if state.lists_servers:
             yield Step(f"Add the addresses of {members_text(missing)} to this connection.")
         else:
             what = f"Add the gateways of {', '.join(missing[:3])} to this connection."

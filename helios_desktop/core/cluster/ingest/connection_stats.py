@@ -72,8 +72,8 @@ def apply_reading(before: ObserverState, reading: Reading[Any], observation: Obs
         is_late = now_ns - (freshness.last_status_ns or 0) > after.valid_ns
         freshness = Freshness(now_ns, steady_ns=now_ns if is_late else freshness.steady_ns, is_stale=False)
         after = replace(after, freshness=freshness, raft_disabled=None)
-    elif status is None and before.report.status is not None and capabilities.has_hindsight:
-        after = replace(after, freshness=replace(freshness, last_status_ns=now_ns, is_stale=True))  # its log ends here
+    elif reading.is_status_withdrawn:
+        after = replace(after, freshness=replace(freshness, last_status_ns=now_ns, is_stale=True))
     if reading.is_raft_disabled and after.raft_disabled is None:
         after = replace(after, raft_disabled=Sourced(observation.text, observation))
     return after

@@ -48,7 +48,7 @@ def _received_ns(observation: Observation) -> int:
 def monitor_suspended(state: ClusterState, observation: Observation) -> Event | None:
     """Return an event if ticks are missing: this machine was asleep, or the program was frozen."""
     last = state.last_tick
-    if last is None or observation.received_ns - last.received_ns < SUSPENDED_AFTER_NS or state.has_hindsight:
+    if last is None or observation.received_ns - last.received_ns < SUSPENDED_AFTER_NS:
         return None
     body = MonitorSuspended(last.received_ns, observation.received_ns)
     return inferred("monitor_suspended", "", body, observation, last)

@@ -76,7 +76,7 @@ def is_silent(observer: ObserverState, now_ns: int) -> bool:
     """Return whether a connection to the server is open, on which nothing arrives."""
     if observer.connection.cause is Cause.NO_RESPONSE:
         return True
-    if observer.capabilities.is_own_process:
+    if observer.capabilities.detects_freeze:
         return False  # its source tests whether the machine accepts connections
     if observer.connection.cause in (Cause.SILENT, Cause.TIMEOUT):
         return True

@@ -60,7 +60,7 @@ def _returned(facts: Facts) -> Iterator[tuple[str, str, int, str]]:
             # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
             cause = "partitioned"
             if (observer.connection.opened_ns or 0) <= incident.since_ns:
-                cause = "slow_network" if observer.capabilities.is_own_process else "frozen"
+                cause = "slow_network" if observer.capabilities.detects_freeze else "frozen"
             yield cause, node, incident.since_ns, f"{node} is back, and its process was not restarted."
 
 
@@ -97,7 +97,7 @@ def _takeover_cause(
     led_ns = max((status.after_ns for status in observer.report.statuses if status.role is Role.LEADER), default=0)
     if led_ns > new.since_ns + NS // 2:
         # Without messages, a server that checks its quorum would have stepped down by then.
-        cause = "slow_network" if observer.capabilities.is_own_process else "partitioned"
+        cause = "slow_network" if observer.capabilities.checks_quorum else "partitioned"
         return cause, f"still claimed leadership after {new.leader} was elected"
     latency = facts.state.nodes[old.leader].latency
     if latency is not None and (latency.p50_value_ms or 0) >= SLOW_MS:

@@ -10,7 +10,14 @@ from helios_desktop.core.sources.etcd.reader import READER
 from helios_desktop.core.sources.etcd_distributions import DEFAULT_PORT
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.source import ComparingSession, FileContents, MemberSource, OnProgress, SessionOptions
+from helios_desktop.core.sources.source import (
+    ComparingSession,
+    FileContents,
+    MemberSource,
+    OnProgress,
+    SessionOptions,
+    Wording,
+)
 
 
 def _open_session(endpoint: Endpoint, options: SessionOptions) -> ComparingSession:
@@ -43,6 +50,7 @@ def _check_plan(address: Address) -> tuple[CheckStep, ...]:
 ETCD: Final = MemberSource(
     name="etcd",
     reader=READER,
+    wording=Wording(address="Client URL"),
     open_session=_open_session,
     check_plan=_check_plan,
     needs_login=False,

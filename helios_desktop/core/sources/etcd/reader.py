@@ -49,12 +49,16 @@ from helios_desktop.core.sources.reader import Reader, Reading
 CAPABILITIES: Final = Capabilities(
     server="member",
     is_own_process=True,
+    lists_servers=True,
+    detects_freeze=True,
+    checks_quorum=True,
     status_period_ns=STATUS_PERIOD_NS,
     contact_timeout_ns=18 * NS // 10,  # one interval between two scrapes, which can be a little short
     has_topics=False,
     pushes_changes=False,
     reports_candidates=False,
     reports_latency=False,
+    reports_measurements=True,
     without_metrics=(
         "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected. "
         "Connect with ssh://, or start etcd with --listen-metrics-urls and specify that port with --metrics-port."

@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.sources.etcd_logs.reader import NAME, READER
-from helios_desktop.core.sources.source import FileContents, FileSource, OnProgress
+from helios_desktop.core.sources.source import FileContents, FileSource, OnProgress, Wording
 
 
 def _read_files(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
@@ -14,4 +14,20 @@ def _read_files(paths: Sequence[Path], on_progress: OnProgress) -> FileContents:
     return read_contents(paths, on_progress)
 
 
-ETCD_LOGS: Final = FileSource(name=NAME, reader=READER, read_files=_read_files)
+ETCD_LOGS: Final = FileSource(
+    name=NAME,
+    reader=READER,
+    wording=Wording(
+        address="Host",
+        begin="The logs begin.",
+        close="Close logs",
+        in_recording="in the logs",
+        no_graphs="Logs contain no measurements",
+        no_incidents="No incidents in the logs",
+        no_writes="Logs do not show whether writes worked.",
+        origin="Source: logs, which show faults and elections, but neither metrics nor successful writes",
+        steady="The logs do not show {} down or cut off.",  # a quiet log does not prove that its member took part
+        steady_conjunction="or",
+    ),
+    read_files=_read_files,
+)

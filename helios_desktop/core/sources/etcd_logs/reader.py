@@ -32,10 +32,13 @@ CAPABILITIES: Final = Capabilities(
     server="member",
     is_own_process=True,
     has_hindsight=True,
+    has_connection=False,
+    lists_servers=True,
     status_period_ns=10 * 365 * 86_400 * NS,  # a status is valid until the next one
     has_topics=False,
     reports_candidates=False,
     reports_latency=False,
+    reports_replication=False,
 )
 _MAX_CONDITIONS: Final = 256
 _LAST_NS: Final = 9 * 10**18
@@ -101,6 +104,7 @@ def _read(
         report = replace(report, node=observation.observer, cluster_id=said.cluster_id)
     if said.members:
         report = replace(report, members=Sourced(said.members, observation))
+    is_status_withdrawn = said.log_ends and report.status is not None
     if said.log_ends:
         report = replace(report, status=None, statuses=(), role=None, term=None)
     if said.state is not None:
@@ -112,7 +116,7 @@ def _read(
         memory = replace(memory, numbers=tuple(conditions))
         report = replace(report, conditions=tuple(conditions.values()))
     capabilities = replace(CAPABILITIES, layout=said.layout) if said.layout else None
-    return Reading(memory, report, capabilities)
+    return Reading(memory, report, capabilities, is_status_withdrawn=is_status_withdrawn)
 
 
 def _is_plausible(condition: ProvedCondition) -> bool:
