@@ -435,7 +435,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
                 during_ns = fault.since_ns, fault.until_ns or story.span_ns[1]
                 add_bar(bars, "affected", during_ns, span, clock, fault.cause_text)
     colours, during = member_colours(nodes), None if story is None else story.span_ns
-    if summary.end.has_hindsight:  # without graphs, nothing else would show the outages
+    if not summary.end.reports_replication:  # without graphs, nothing else would show the outages
         stops = [bar for bar in _shades(summary, span, clock) if bar.kind == "stop"]
         for bar in stops:
             bar.kind, bar.text = "lost", bar.length
