@@ -139,7 +139,7 @@ class IncidentController:
             worst = max(rows, key=lambda row: (row.severity, row.at_ns))
             self._panels.timeline.header.choose_tab(Tab.INCIDENTS)
             self._show_past(worst.incident, worst.last_ns if worst.incident.until_ns is None else None)
-        elif self._view.state.has_hindsight and (replay := self._replays.replay) is not None:
+        elif not self._view.has_graphs and (replay := self._replays.replay) is not None:
             self._replays.seek(replay.last_ns)  # the lanes are dimmed after the time that is shown
 
     def _stop_finding(self) -> None:
@@ -188,8 +188,8 @@ class IncidentController:
             excess_ns = max(0, range_ns[1] - max(replay.last_ns, story.span_ns[1]) - NS)
             range_ns = range_ns[0] - excess_ns, range_ns[1] - excess_ns
         incident = story.incident
-        if self._is_past and self._last_ns and incident.lingers_ns and incident.over_ns is None:
-            incident = replace(incident, back_ns=story.span_ns[1])  # so that its lane is as long as its title says
+        if self._is_past and self._last_ns and incident.over_ns is None:
+            incident = incident.cut_off(self._last_ns)  # so that its lane is as long as its title says
         return IncidentFocus(incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
 
     def _latest(self, incident: Incident) -> Incident:

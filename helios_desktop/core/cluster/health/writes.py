@@ -173,10 +173,8 @@ def slow_wait_s(evidence: Evidence) -> float:
     known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
     # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
     watched_ns = evidence.state.writes.since_ns + evidence.paced(2 * _WARM_UP_NS)
-    delays = [incident for incident in evidence.state.open_incidents if incident.cause in ("slow_network", "slow_link")]
-    delayed_ns = min(
-        (incident.since_ns for incident in delays if incident.since_ns > watched_ns), default=evidence.now_ns
-    )
+    delays = [span for span in evidence.state.recent_findings if span.cause in ("slow_network", "slow_link")]
+    delayed_ns = min((span.since_ns for span in delays if span.since_ns > watched_ns), default=evidence.now_ns)
     usual_ms = (min(round_trip.ms, round_trip.usual_ms) for round_trip in known if round_trip.first_ns <= delayed_ns)
     return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
 
@@ -272,7 +270,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
             return WriteVerdict(Writes.SLOW, "Writes are slow.", blocked, troubled=troubled)
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
     has_just_connected = all(len(_statuses(evidence, node)) < 2 for node in active)
-    if not is_calm or not active or (has_just_connected and evidence.capabilities.is_own_process):
+    if not is_calm or not active or (has_just_connected and evidence.capabilities.reports_measurements):
         return unknown
     # A cluster with a write every few seconds must not flicker, so this waits for three of its usual pauses.
     gaps_ns = [after.at_ns - before.at_ns for before, after in pairwise(history.rises)]
@@ -281,7 +279,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
         return unknown
     if quiet_ns <= min(3 * usual_ns, _MAX_GAP_NS):
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
-    is_unmeasured = evidence.capabilities.is_own_process and not any(map(evidence.measurements, active))
+    is_unmeasured = evidence.capabilities.reports_measurements and not any(map(evidence.measurements, active))
     if is_unmeasured and len(history.rises) == _KEPT_RISES and usual_ns and quiet_ns <= _SUSPICIOUS_NS:
         text = f"No writes for {age_text(quiet_ns)}. Without metrics, it is unknown whether any are pending."
         return WriteVerdict(Writes.UNKNOWN, text, blocked)
@@ -343,7 +341,7 @@ def _ended_with_leader(evidence: Evidence, leader: str) -> bool:
 
 def _is_warming_up(evidence: Evidence) -> bool:
     """Return whether the monitor has just connected, and what waits on the members is not known yet."""
-    if not evidence.capabilities.is_own_process:
+    if not evidence.capabilities.reports_measurements:
         return False
     # A member that is connected next would begin the wait again, after a moment of "Healthy".
     if all(len(evidence.measurements(node)) > 1 for node in evidence.valid) and not evidence.is_connecting():
@@ -465,7 +463,7 @@ def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
             return Outage((rises[-1].after_ns, rises[-1].at_ns), rises[-1].at_ns)
     after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
     # A monitor that has just connected cannot know whether writes were stalled already.
-    is_new = evidence.capabilities.is_own_process and now_ns - state.writes.since_ns < evidence.paced(_WARM_UP_NS)
+    is_new = evidence.capabilities.reports_measurements and now_ns - state.writes.since_ns < evidence.paced(_WARM_UP_NS)
     is_begin_seen = bool(after_ns) and (bool(rises) or not is_new)
     return Outage((min(after_ns, now_ns) or now_ns, now_ns), now_ns, is_begin_seen=is_begin_seen)
 
