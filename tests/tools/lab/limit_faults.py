@@ -46,8 +46,9 @@ async def connections_leak(lab: Lab) -> None:
     await _leak_connections(lab, [member], leader)
 
 
-@fault(Expected(("open_files",)), needs=("prlimit",))
+@fault(Expected(("open_files",), alert="critical"), needs=("prlimit",))
 async def connections_leak_on_all(lab: Lab) -> None:
+    """No new client can write. The probe still can, because it keeps its connections."""
     members = await _build_with_few_files(lab)
     await _leak_connections(lab, members, members[0])
 
