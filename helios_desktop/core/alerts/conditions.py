@@ -57,7 +57,8 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     if not state.members:
         unknown.add("incident")
     spans = (span for incident in state.open_incidents for span in incident.spans)
-    nodes = {span.node for span in spans if span.is_lost and span.is_open}
+    # After a member is back, the monitor needs a while to connect to it again.
+    nodes = {span.node for span in spans if span.is_lost and (span.is_open or not are_all_lost)}
     conditions = (*_lost_observers(missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
     return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
 

@@ -153,7 +153,9 @@ def end_hindsight(state: ClusterState) -> ClusterState:
         outages=state.outages,
         blind_spans=(*(span for span in state.blind_spans if span.until_ns is not None), BlindSpan(state.now_ns)),
         role_spans=past.role_spans,
-        open_incidents=tuple(replace(incident, is_logged=False) for incident in state.open_incidents),
+        open_incidents=tuple(
+            replace(incident, is_logged=incident.over_ns is not None) for incident in state.open_incidents
+        ),
         logged_until_ns=state.now_ns,
     )
 

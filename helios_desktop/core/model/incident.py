@@ -447,7 +447,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """Return a form of the title with the new leader; and the longest outage if that is over, or else ""."""
         if len({fault.until_ns is None for fault in self.faults}) > 1:
             return title, ""  # the effects of an earlier fault would seem to be those of the present fault
-        is_clear = self.new_leader not in (None, *self.nodes) and self.faults[-1].cause == self.faults[0].cause
+        has_led = any(fault.was_leader for fault in self.alike(self.faults[-1]))
+        is_clear = has_led and self.new_leader not in (None, *self.nodes)
         what = f"{title}; {self.new_leader} took over" if is_clear else title
         outage = self.outage
         if outage is None or outage.ended_ns is None:

@@ -66,15 +66,15 @@ class ClusterWithMonitor(Scene):
 
     @property
     def news(self) -> list[tuple[str, bool]]:
-        """The subject of each notification, and whether the alert was resolved."""
-        return [(alert.subject or alert.kind, alert.until_ns is not None) for alert in self.notified]
+        """The members of each notification, and whether the alert was resolved."""
+        return [(" ".join(alert.nodes) or alert.kind, alert.until_ns is not None) for alert in self.notified]
 
 
 def test_incident_notifies_when_it_begins_and_when_it_is_resolved() -> None:
     cluster = ClusterWithMonitor(AlertSettings())
     cluster.run(20, but=("node3",))
     assert cluster.news == [("node3", False)]
-    cluster.run(20)
+    cluster.run(40)
     assert cluster.news == [("node3", False), ("node3", True)]
     assert [alert.until_ns is not None for alert in cluster.alerting.all] == [True]
 
@@ -90,7 +90,7 @@ def test_alert_that_is_active_after_quiet_hours_notifies_then() -> None:
     cluster = ClusterWithMonitor(NIGHTS)
     cluster.clock = NIGHT
     cluster.run(20, but=("node2",))
-    cluster.run(20)
+    cluster.run(40)
     cluster.run(20, but=("node3",))
     assert cluster.news == []
     assert len(cluster.alerting.all) == 2
@@ -103,7 +103,7 @@ def test_alert_that_is_resolved_in_quiet_hours_notifies_when_they_end() -> None:
     cluster = ClusterWithMonitor(NIGHTS)
     cluster.run(20, but=("node3",))
     cluster.clock = NIGHT
-    cluster.run(20)
+    cluster.run(40)
     assert cluster.news == [("node3", False)]
     cluster.clock = DAY
     cluster.run(1)

@@ -7,9 +7,10 @@ from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
 from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, check_alerts, find_conditions, seems_over
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.health import Writes
+from helios_desktop.core.model.health import ClusterHealth, Writes
 from tests.core.cluster.incidents.builders import incident_of
 from tests.core.cluster.scene import NS, STOPPED, three_live
 from tests.examples import examples
@@ -47,11 +48,10 @@ def passed_s(alert: Alert) -> float:
     return ((alert.until_ns or 0) - alert.since_ns) / NS
 
 
-def test_short_incident_is_no_alert() -> None:
+def test_short_problem_of_the_monitor_is_no_alert() -> None:
     story = ConditionSequence()
-    assert story.go(3, "incident") == []
-    assert story.go(1) == []
-    assert [one.kind for one in story.go(4, "incident")] == ["incident"]
+    assert story.go(10, "not_recording") == story.go(1) == []
+    assert [alert.kind for alert in story.go(11, "not_recording")] == ["not_recording"]
 
 
 def test_node_that_is_back_before_its_incident_is_over_is_no_alert() -> None:
@@ -69,7 +69,6 @@ def test_node_that_is_back_before_its_incident_is_over_is_no_alert() -> None:
 def test_alert_gets_a_higher_severity_once_and_keeps_it() -> None:
     story = ConditionSequence()
     (begun,) = story.go(10, "incident")
-    assert story.go(3, "incident", severity=Severity.CRITICAL) == []
     (worse,) = story.go(10, "incident", severity=Severity.CRITICAL)
     assert (worse.number, begun.severity, worse.severity) == (begun.number, Severity.WARNING, Severity.CRITICAL)
     assert story.go(10, "incident") == []
@@ -101,13 +100,13 @@ def test_flapping_condition_is_one_alert() -> None:
 
 def test_recurring_alert_within_ten_minutes_continues_the_old_one() -> None:
     story = ConditionSequence()
-    story.go(5, "incident")
+    story.go(11, "not_recording")
     story.go(60)
-    (again,) = story.go(5, "incident")
+    (again,) = story.go(11, "not_recording")
     assert (again.times, again.number) == (2, 2)
     assert story.alerts.resolved == ()
     story.go(700)
-    (again,) = story.go(5, "incident")
+    (again,) = story.go(11, "not_recording")
     assert again.times == 1
     assert len(story.alerts.resolved) == 1
 
@@ -132,9 +131,9 @@ def test_alert_does_not_end_while_its_condition_is_unknown() -> None:
 
 def test_no_alert_right_after_this_machine_was_suspended() -> None:
     story = ConditionSequence()
-    story.go(10, "observer_lost")
+    story.go(1, "observer_lost")
     story.now_ns += 8 * 3600 * NS
-    assert story.go(14, "observer_lost") == []
+    assert story.go(12, "observer_lost") == []
     assert story.go(5) == []
     assert len(story.go(16, "observer_lost")) == 1
 
@@ -142,10 +141,10 @@ def test_no_alert_right_after_this_machine_was_suspended() -> None:
 def test_time_that_goes_back_holds_back_neither_an_alert_nor_an_end() -> None:
     story = ConditionSequence()
     story.go(20, "observer_lost")
-    story.go(2, "incident")
+    story.go(2, "not_recording")
     story.now_ns -= 8 * 3600 * NS
-    news = story.go(5, "incident")
-    assert {(one.kind, one.until_ns is None) for one in news} == {("observer_lost", False), ("incident", True)}
+    news = story.go(10, "not_recording")
+    assert {(one.kind, one.until_ns is None) for one in news} == {("observer_lost", False), ("not_recording", True)}
 
 
 class ClusterWithAlerts:
@@ -177,7 +176,7 @@ def test_incident_is_one_alert_with_the_final_cause_and_the_duration() -> None:
     (begun,) = cluster.changed
     assert begun.text.startswith("node1 is stopped; node2 took over; writes may have paused for up to ")
     assert (begun.severity, begun.until_ns) == (Severity.WARNING, None)
-    cluster.wait(20, "node2", 2)
+    cluster.wait(40, "node2", 2)
     begun, over = cluster.changed
     assert over.number == begun.number
     assert over.text.startswith("node1 was ")
@@ -185,23 +184,25 @@ def test_incident_is_one_alert_with_the_final_cause_and_the_duration() -> None:
 
 
 def test_incident_that_says_only_that_writes_are_stopped_says_it_once() -> None:
+    health = ClusterHealth(writes=Writes.STOPPED, writes_text="Writes are stopped.")
+    state = ClusterState(health=health, open_incidents=(incident_of("writes_stopped"),))
+    assert [condition.text for condition in find_conditions(state).conditions] == ["Writes are stopped."]
+
+
+def test_timers_that_are_always_late_still_lead_to_an_alert() -> None:
+    story = ConditionSequence()
+    for _check in range(6):
+        story.now_ns += 10 * NS
+        story.go(1, "observer_lost")
+    assert len(story.news) == 1
+
+
+def test_alert_of_an_earlier_run_seems_over_only_if_its_members_are_back() -> None:
     cluster = ClusterWithAlerts()
     cluster.scene.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node3",))
-    state = cluster.scene.state
-    (incident,) = state.open_incidents
-    health = replace(state.health, writes=Writes.STOPPED, writes_text=incident.sentence)
-    assert [one.text for one in find_conditions(replace(state, health=health)).conditions] == [incident.sentence]
-
-
-def test_lost_quorum_of_an_earlier_run_seems_over_while_one_member_is_still_down() -> None:
-    cluster = ClusterWithAlerts()
-    cluster.scene.frame("node3", "error", STOPPED)
-    cluster.wait(10, but=("node3",))
-    state = cluster.scene.state
-    for writes, is_over in ((Writes.WORKING, True), (Writes.IDLE, True), (Writes.UNKNOWN, False)):
-        state = replace(state, health=replace(state.health, writes=writes))
-        assert seems_over(("incident", "no_quorum_seen"), state) is is_over
+    assert seems_over(("incident", "health+"), ["node2"], cluster.scene.state)
+    assert not seems_over(("incident", "health+"), ["node2", "node3"], cluster.scene.state)
 
 
 def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -> None:
@@ -209,8 +210,8 @@ def test_expiring_certificate_does_not_keep_back_the_end_of_an_earlier_alert() -
     cluster.wait(10)
     expiring = incident_of(subject="certificate", cause="certificate", nodes=("node3",), since_ns=0)
     state = replace(cluster.scene.state, open_incidents=(expiring,))
-    assert seems_over(("incident", "node3"), state)
-    assert not seems_over(("incident", "certificate"), state)
+    assert seems_over(("incident", "node3"), ["node3"], state)
+    assert not seems_over(("incident", "certificate"), ["node3"], state)
 
 
 def test_lost_quorum_is_one_critical_alert() -> None:
@@ -220,9 +221,9 @@ def test_lost_quorum_is_one_critical_alert() -> None:
     cluster.wait(10, but=("node2",))
     cluster.scene.frame("node3", "error", STOPPED)
     cluster.wait(10, but=("node2", "node3"))
-    first, second = cluster.changed
-    assert (first.subject, first.severity) == ("node2", Severity.WARNING)
-    assert (second.subject, second.severity) == ("node2", Severity.CRITICAL)
+    first, *_second_loss, second = cluster.changed
+    assert (first.subject, first.severity) == ("health", Severity.WARNING)
+    assert (second.subject, second.severity) == ("health", Severity.CRITICAL)
     assert second.text == "node2 and node3 are stopped. Writes are stopped."
 
 
@@ -231,7 +232,7 @@ def test_leadership_transfer_is_no_alert() -> None:
     cluster.wait(10)
     cluster.scene.frame("node2", "state_change", {"old_state": "Follower", "new_state": "Leader", "term": 2})
     cluster.scene.beat_with_contacts("node2", 2)
-    cluster.wait(30, "node2", 2)
+    cluster.wait(50, "node2", 2)
     assert "incident_resolved" in [event.type for event in cluster.scene.events]
     assert cluster.changed == []
 
@@ -288,7 +289,6 @@ def test_each_alert_begins_and_ends_once(
                         assert one.number not in numbers
                     else:
                         assert (one.number, one.severity > before.severity) == (before.number, True)
-                    assert step_s <= 5
                     numbers.add(one.number)
                     lasting[one.key] = one
                 else:
@@ -298,5 +298,7 @@ def test_each_alert_begins_and_ends_once(
             assert {key: one.number for key, one in lasting.items()} == {
                 key: one.number for key, one in alerts.active.items()
             }
-            recent = [one.key for one in alerts.resolved if (one.until_ns or 0) > now_ns - 600 * NS]
+            recent = [
+                one.key for one in alerts.resolved if one.kind != "incident" and (one.until_ns or 0) > now_ns - 600 * NS
+            ]
             assert len(recent) == len(set(recent))

@@ -1,7 +1,5 @@
 """Conditions that are worth an alert, and those that are unknown."""
 
-from msgspec.structs import replace
-
 from helios_desktop.core.alerts.alert import Condition
 from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.cluster.state import ClusterState
@@ -9,8 +7,6 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
-from tests.core.cluster.incidents.builders import incident_of
-from tests.core.cluster.reporting import watched
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, three_live
 
 
@@ -36,7 +32,7 @@ def test_incident_of_a_member_has_its_name_time_and_consequence() -> None:
     scene.beat_with_contacts(but=("node3",))
     scene.wait(1)
     condition = found(scene)["incident"]
-    assert (condition.subject, condition.severity) == ("node3", Severity.WARNING)
+    assert (condition.subject, condition.severity) == ("health", Severity.WARNING)
     assert condition.text == "node3 is stopped. The cluster has a leader, and seems idle."
     assert 0 <= (condition.since_ns or 0) - stopped_ns <= 6 * NS
 
@@ -106,7 +102,7 @@ def test_disconnected_gateway_is_not_a_lost_gateway() -> None:
 def test_split_brain_is_a_critical_incident() -> None:
     scene = three_live()
     scene.status("node2", "Leader", 1)
-    scene.wait(1)
+    scene.wait(4)
     condition = found(scene)["incident"]
     assert condition.text.startswith("Split brain: node1 and node2 ")
     assert condition.severity is Severity.CRITICAL
@@ -131,28 +127,3 @@ def test_stopped_node_explains_why_its_gateway_is_lost() -> None:
         scene.real_status("node2:8443", node="node2")
     scene.wait(1)
     assert set(found(scene)) == {"incident"}
-
-
-def with_incident(severity: Severity, back_ns: int | None = None) -> ClusterState:
-    phrases = ("node3 is gone", "node3 was gone")
-    incident = incident_of(
-        subject="node3",
-        cause="stopped",
-        nodes=("node3",),
-        since_ns=0,
-        severity=severity,
-        until_ns=back_ns,
-        is_closed=False,
-    )
-    return replace(watched(*THREE).state, open_incidents=(incident,))
-
-
-def test_incident_that_seems_to_be_over_is_an_ending_condition() -> None:
-    (condition,) = find_conditions(with_incident(Severity.CRITICAL, back_ns=NS)).conditions
-    assert (condition.text, condition.severity, condition.is_ending) == ("node3 was gone.", Severity.CRITICAL, True)
-
-
-def test_planned_work_ends_the_condition_with_its_sentence() -> None:
-    conditions = find_conditions(with_incident(Severity.NOTICE))
-    assert conditions.conditions == ()
-    assert conditions.ended["incident", "node3"].text == "node3 is gone."

@@ -46,11 +46,11 @@ def test_order_of_merges_does_not_matter(one: NotificationLog, two: Notification
     assert merged(merged(one, two), three) == merged(one, merged(two, three))
 
 
-def test_alert_is_sent_again_when_it_names_a_member_for_the_first_time() -> None:
+def test_alert_is_sent_again_when_it_names_trouble_for_the_first_time() -> None:
     vague = replace(BLIND, kind="incident", text="No leader.")
     entry, texts = opened({}, vague, "prod", ""), []
     for nodes in ((), (), ("n1",), ("n1", "n3"), ("n3",), ("n1", "n3")):
-        entry = continued(entry, replace(vague, text=" ".join(nodes), nodes=nodes), [WEBHOOK], 0)
+        entry = continued(entry, replace(vague, text=" ".join(nodes), troubles=frozenset(nodes)), [WEBHOOK], 0)
         if (due := entry.due(WEBHOOK)) is not None:
             entry = with_delivery(entry, WEBHOOK, due)
             texts.append((due.repeat, due.text))

@@ -63,7 +63,7 @@ async def test_failing_webhook_is_retried_for_as_long_as_it_takes(chat: Chat, ca
     chat.rejected = ""
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.run(20, but=("node3",))
-        cluster.run(20)
+        cluster.run(40)
         await until(lambda: sum(cluster.slept_s) > 900)
         (problem,) = cluster.notifier.problems
         assert problem.startswith("Webhook: 127.0.0.1 rejected the notification (400 Bad Request).")
@@ -98,7 +98,7 @@ async def test_broken_webhook_does_not_delay_the_command(tmp_path: Path) -> None
     command = python("import sys; open(sys.argv[1], 'a').write(sys.stdin.read() + '\\n')", got)
     async with running(AlertSettings(webhook="http://127.0.0.1:1/", command=command)) as cluster:
         cluster.run(20, but=("node3",))
-        cluster.run(20)
+        cluster.run(40)
         await until(lambda: not cluster.notifier.due_count(AlertChannel.COMMAND))
     assert statuses([json.loads(line) for line in got.read_text().splitlines()]) == ["active", "resolved"]
 
@@ -136,7 +136,7 @@ async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_pat
     async with running(settings, path) as cluster:
         cluster.run(60, but=("node3",))
         assert await delivered(cluster, chat) == []
-        cluster.run(20)
+        cluster.run(40)
         (resolved,) = await delivered(cluster, chat)
     assert resolved["id"] == active["id"]
     assert resolved["summary"].startswith("node3 was stopped")
@@ -159,7 +159,7 @@ async def test_what_was_due_is_sent_after_a_restart(chat: Chat, tmp_path: Path) 
     path = tmp_path / "prod.json"
     async with running(AlertSettings(webhook="http://127.0.0.1:1/"), path) as cluster:
         cluster.run(20, but=("node3",))
-        cluster.run(20)
+        cluster.run(40)
         await until(lambda: bool(cluster.notifier.problems))
     async with running(AlertSettings(webhook=chat.url), path) as cluster:
         assert statuses(await delivered(cluster, chat)) == ["active", "resolved"]
@@ -199,7 +199,7 @@ async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat:
     async with running(AlertSettings(webhook=webhook)) as first, running(AlertSettings(webhook=chat.url)) as second:
         second.is_sending = False
         bodies = []
-        for stopped, expected in ((("node3",), []), ((), ["active", "resolved"]), ((), ["active", "resolved"])):
+        for stopped, expected in ((("node3",), []), ((), ["active"]), ((), ["active", "resolved"])):
             for one, other in ((second, first), (first, second)) * 4:
                 one.run(5, but=stopped)
                 other.notifier.merge(one.notifier.shared_log)
@@ -211,7 +211,7 @@ async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat:
 async def test_gateway_that_replays_an_alert_that_has_ended_does_not_send_it_again(chat: Chat) -> None:
     async with running(AlertSettings(webhook=chat.url)) as first, running(AlertSettings(webhook=chat.url)) as second:
         first.run(60, but=("node3",))
-        first.run(20)
+        first.run(40)
         await delivered(first, chat)
         second.is_sending = False
         second.notifier.merge(first.notifier.shared_log)
@@ -241,14 +241,14 @@ async def test_alert_about_being_blind_is_repeated_but_an_incident_is_not(
             cluster.run(50, but=("node3",))
             bodies += await delivered(cluster, chat)
         assert len(bodies) == 1
-        cluster.run(20)
+        cluster.run(40)
         for _part in range(5):
             cluster.wait(50)
             bodies += await delivered(cluster, chat)
     bodies = [body for body in bodies if "observer_lost" in body["id"]]
     assert [body["repeat"] for body in bodies] == [0, 1, 2]
     assert len({body["id"] for body in bodies}) == 1
-    assert bodies[-1]["text"].startswith("Warning (update): Test: No data from any")
+    assert bodies[-1]["text"].startswith("Critical (update): Test: No data from any")
 
 
 async def test_quiet_hours_hold_back_only_what_still_matters_afterwards(chat: Chat) -> None:

@@ -5,7 +5,8 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.cluster.incidents.title import parts_of
+from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -209,5 +210,6 @@ class PolledCluster(Scene):
 
     @property
     def story(self) -> list[tuple[str, str, bool]]:
-        """The cause and the members of each incident so far, and whether it is over."""
-        return [(one.cause, "".join(one.nodes), one.until_ns is not None) for one in self.incidents]
+        """The cause and the members of the faults so far, and whether they are over."""
+        parts = (part for incident in self.incidents for part in parts_of(incident.faults))
+        return [(part[0].cause, "".join(nodes_of(part)), all(fault.until_ns for fault in part)) for part in parts]

@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.incidents import advice
-from helios_desktop.core.cluster.incidents.title import Part, by_time, duration_of, parts_of, phrase
+from helios_desktop.core.cluster.incidents.title import Part, duration_of, events_of, parts_of, phrase
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Step, sentence_words
 from helios_desktop.core.cluster.state import ClusterState
@@ -337,7 +337,7 @@ def _fault_marks(incident: Incident, part: Part, seen: str) -> Iterator[Timeline
 def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...]:
     since_ns, outage = incident.since_ns, incident.outage
     seen = "" if incident.is_logged else "by this time"  # a live monitor sees a change only with the next report
-    events = [event for part in parts for event in by_time(part)]
+    events = [event for part in parts for event in events_of(part)]
     if len(events) == 1:
         marks = list(_fault_marks(incident, events[0], seen))
     else:
@@ -362,7 +362,9 @@ def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...
 
 def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
     """Return the clues for the faults first. The clues of other effects are left out, because the impact has them."""
-    causes, kinds = {fault.cause for fault in incident.faults}, {(clue.kind, clue.node) for clue in incident.clues}
+    causes = {fault.cause for fault in incident.faults}
+    symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
+    kinds = {(clue.kind, clue.node) for clue in incident.clues}
 
     def order(clue: Clue) -> int:
         return _GENERAL_CLUES.get(clue.kind, int(clue.cause != incident.cause))
@@ -376,7 +378,7 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
             return len(incident.faults) == 1 and (f"{incident.cause}:note", clue.node) not in kinds
         # Without a message, a note only repeats the title.
         is_news = clue.message is not None or not (incident.is_planned or clue.cause == "leader_change")
-        return clue.kind == ELECTED_CLUE or (clue.cause in causes and is_news)
+        return clue.kind == ELECTED_CLUE or (clue.cause in causes | symptoms and is_news)
 
     alike: dict[str, list[Clue]] = {}
     for clue in sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order):
@@ -387,6 +389,7 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
         if names := sorted({clue.node for clue in others} - {first.node, ""}):
             more = f"{more} The same applies to {members_text(names)}.".lstrip()
+        more = "" if any(line.more == more for line in lines) else more
         quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
         line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message, quote)
         if not (line.quote and any(evidence_line.source == line.source for evidence_line in lines)):

@@ -45,7 +45,7 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
     parts: list[Part] = []
     for _key, alike in groupby(distinct, lambda fault: (fault.cause, fault.is_probable)):
         part = list(alike)
-        parts += [part] if _is_one_at_a_time(part) else by_time(part)
+        parts += [part] if _is_one_at_a_time(part) else _by_time(part)
     return [[fault for fault in faults if first[_trouble(fault)] in part] for part in parts]
 
 
@@ -54,12 +54,20 @@ def _by_cause(faults: Sequence[Fault]) -> list[Part]:
     return [[fault for fault in faults if fault.cause == cause] for cause in causes]
 
 
-def by_time(faults: Part) -> Iterator[Part]:
+def _by_time(faults: Part) -> Iterator[Part]:
     """Yield the faults that began together, oldest first."""
     while faults:
-        together = [fault for fault in faults if fault.since_ns - faults[0].since_ns <= _TOGETHER_NS]
+        together = [fault for fault in faults if fault.since_ns - faults[0].since_ns < _TOGETHER_NS]
         yield together
         faults = faults[len(together) :]
+
+
+def events_of(part: Part) -> Iterator[Part]:
+    """Yield the faults that both began and ended together."""
+    for begun in _by_time(part):
+        ends_ns = [fault.until_ns or 0 for fault in begun]
+        is_even = max(ends_ns) - min(ends_ns) < _TOGETHER_NS or RULES[part[0].cause].disturbs
+        yield from [begun] if is_even else ([fault] for fault in begun)
 
 
 def _is_one_at_a_time(part: Part) -> bool:
@@ -77,7 +85,7 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
         if is_present and part[0].until_ns is None:
             word = "and" if before.until_ns is None else "and now"
         else:
-            word = "then" if part[0].since_ns - before.since_ns > _TOGETHER_NS else "and"
+            word = "then" if part[0].since_ns - before.since_ns >= _TOGETHER_NS else "and"
         text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
     more = sum(len(part) for part in parts if part not in shown)
     return f"{text}, with {plural(more, 'more fault')}" if more else text

@@ -26,8 +26,8 @@ def test_stopped_member_is_one_incident_until_it_is_back() -> None:
     (begun,) = scene.state.open_incidents
     assert (begun.cause, begun.nodes, begun.severity) == ("stopped", ("node3",), Severity.WARNING)
     assert stopped_ns - STATUS_PERIOD_S * NS <= begun.since_ns <= stopped_ns
-    report(scene)
-    report(scene)
+    for _report in range(5):
+        report(scene)
     (ended,) = incidents(scene)
     assert (ended.key, ended.until_ns is None, ended.outage) == (begun.key, False, None)
     assert not scene.state.open_incidents
@@ -50,7 +50,7 @@ def test_incident_that_comes_back_soon_continues() -> None:
     report(scene)
     stop(scene, "node3")
     (incident,) = incidents(scene)
-    assert (incident.times, incident.until_ns) == (2, None)
+    assert (len(incident.faults), incident.until_ns) == (2, None)
 
 
 def test_election_belongs_to_the_incident_of_the_lost_leader() -> None:

@@ -7,9 +7,10 @@ import msgspec
 import pytest
 
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.incidents.title import parts_of
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import Cause, Observation, Phase
 from tests.core.cluster.polled import PolledCluster
 
@@ -22,7 +23,7 @@ from tests.core.cluster.polled import PolledCluster
         ("two_killed_then_two_frozen", ("n1", "n3"), ("n2", "n3")),
     ],
 )
-def test_freeze_after_a_restart_is_an_incident_of_its_own(
+def test_freeze_after_a_restart_is_a_fault_of_its_own(
     name: str, killed: tuple[str, ...], frozen: tuple[str, ...]
 ) -> None:
     data = lzma.decompress((Path(__file__).parents[1] / "real_faults" / f"{name}.json.xz").read_bytes())
@@ -31,8 +32,9 @@ def test_freeze_after_a_restart_is_an_incident_of_its_own(
         state, events = fold(state, observation)
         resolved += [one.body for one in events if isinstance(one.body, Incident) and one.body.until_ns is not None]
         assert "disk_hangs" not in {finding.cause for finding in state.health.findings}
-    assert [(one.cause, one.nodes) for one in resolved] == [("stopped", killed), ("frozen", frozen)]
-    assert all(one.severity >= Severity.WARNING for one in resolved)
+    parts = [part for incident in (*resolved, *state.open_incidents) for part in parts_of(incident.faults)]
+    assert [(part[0].cause, nodes_of(part)) for part in parts] == [("stopped", killed), ("frozen", frozen)]
+    assert all(fault.severity >= Severity.WARNING for part in parts for fault in part)
 
 
 @pytest.mark.slow
@@ -44,8 +46,8 @@ def test_restarts_in_turn_are_each_a_warning() -> None:
         cluster.change(node, responds=True, started_s=started_s)
         cluster.run(30)
     cluster.run(150)
-    found = [(incident.cause, incident.nodes, incident.severity) for incident in cluster.incidents]
-    assert found == [("stopped", ("b",), Severity.WARNING), ("stopped", ("c",), Severity.WARNING)]
+    found = [(fault.cause, fault.node, fault.severity) for incident in cluster.incidents for fault in incident.faults]
+    assert found == [("stopped", "b", Severity.WARNING), ("stopped", "c", Severity.WARNING)]
 
 
 @pytest.mark.parametrize(

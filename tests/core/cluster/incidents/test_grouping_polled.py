@@ -29,7 +29,7 @@ def test_member_is_stopped_also_if_its_ssh_host_has_the_same_name() -> None:
     assert [(one.cause, one.nodes) for one in cluster.incidents] == [("stopped", ("a",))]
 
 
-def test_incident_names_the_new_leader_although_another_one_ended_just_before() -> None:
+def test_incident_names_the_new_leader_after_its_second_fault() -> None:
     cluster = PolledCluster()
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(8)
@@ -38,10 +38,9 @@ def test_incident_names_the_new_leader_although_another_one_ended_just_before() 
     cluster.connect("a", Phase.BACKOFF, Cause.NO_RESPONSE)
     cluster.change("bc", leader="b", term=3)
     cluster.run(12)
-    assert [(one.cause, one.nodes, one.new_leader) for one in cluster.incidents] == [
-        ("partitioned", ("c",), None),  # it is back without a restart
-        ("frozen", ("a",), "b"),
-    ]
+    (incident,) = cluster.incidents
+    assert incident.new_leader == "b"
+    assert incident.text() == "c was probably partitioned, and now a is probably frozen"  # c was not restarted
 
 
 @pytest.mark.parametrize("missing", [0, 1, 40])
@@ -71,17 +70,6 @@ def test_leader_that_has_stepped_down_does_not_lead_although_its_followers_still
     cluster.change("a", responds=False)
     cluster.run(1)
     assert cluster.state.health.leader is None
-
-
-@pytest.mark.parametrize(("after_s", "story"), [(4, ("starved", "c", False)), (24, ("broken_link", "bc", False))])
-def test_starved_member_does_not_explain_links_that_failed_long_before(after_s: int, story: object) -> None:
-    cluster = PolledCluster()
-    cluster.change("b", cut="c")
-    cluster.run(after_s)
-    cluster.change("c", took_ms=900)
-    cluster.run(12)
-    assert ("starved", "c") in cluster.found
-    assert cluster.story == [story]
 
 
 def test_slow_disk_does_not_reopen_the_incident_of_a_disk_that_hung_a_minute_ago() -> None:

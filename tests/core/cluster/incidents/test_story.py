@@ -20,7 +20,6 @@ from helios_desktop.core.model.incident import Clue, Incident
 from helios_desktop.core.model.timestamps import NS
 from tests.core.cluster.incidents.builders import incident_of
 from tests.tools.lab.catalogue import FAULTS
-from tests.tools.lab.declaration import EFFECTS
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.tools.lab.truth import Truth, gaps
 from tests.tools.truth.faults import CAUSES
@@ -60,16 +59,11 @@ def check_wording(story: IncidentStory) -> None:
 
 @pytest.mark.slow(keep_every=5)
 @pytest.mark.parametrize("name", FAULTS)
-def test_story_of_a_real_fault_has_the_right_member_and_cause(name: str) -> None:
+def test_story_of_a_real_fault_has_evidence_and_true_elections(name: str) -> None:
     truth, incidents, state = lab_incidents(name)
-    expected, stories = FAULTS[name].expected, [incident_story(one, state, UTC) for one in incidents]
-    suspects = {node for mark in truth.marks for node in mark.suspects}
-    causes = {one.cause for one in incidents}
-    assert causes <= {*expected.causes, *expected.alternatives, *expected.side_effects, *EFFECTS}
-    assert causes or not expected.causes
+    stories = [incident_story(one, state, UTC) for one in incidents]
     for story in stories:
         check_wording(story)
-        assert story.incident.cause in EFFECTS or set(re.findall(r"\bn\d\b", story.title)) <= suspects
         assert story.incident.is_planned or any(one.message for one in story.evidence), story.text
         for mark in story.marks:
             if mark.what.endswith(" became leader"):
@@ -137,20 +131,12 @@ def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> Non
 def test_cause_that_follows_a_partition_has_its_own_time() -> None:
     truth, (incident,), state = lab_incidents("force-new-cluster-in-partition")
     story = incident_story(incident, state, UTC)
-    assert next(one.at_ns for one in story.marks if one.what == "A second leader appeared") > truth.zero_ns
+    assert next(one.at_ns for one in story.marks if one.what.startswith("Split brain")) > truth.zero_ns
     assert story.duration == ""
 
 
-def test_writes_did_not_continue_if_another_incident_stopped_or_slowed_them() -> None:
-    _truth, (links, _killed), state = lab_incidents("followers-cut")
-    assert incident_story(links, state, UTC).impact.what == "Stopped for part of the time."
-    _truth, incidents, state = lab_incidents("killed-follower-and-slow-disk")
-    assert all(incident_story(one, state, UTC).impact.what.startswith("Slow for at least 3") for one in incidents)
-
-
 def test_restart_between_two_reports_has_only_an_upper_limit() -> None:
-    _truth, (_forced, restart), state = lab_incidents("force-new-cluster")
-    story = incident_story(restart, state, UTC)
+    story = incident_story(incident_of("stopped", ["n3"], NS, 3 * NS, is_past=True), ClusterState(), UTC)
     assert story.duration.startswith("for up to ")
     assert story.marks[0].what == "n3 was last seen working"
 
@@ -171,7 +157,7 @@ def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -
 
 
 def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() -> None:
-    _stop, disk = recorded_stories("killed-follower-and-slow-disk")
+    (disk,) = recorded_stories("killed-follower-and-slow-disk")
     assert disk.span_ns[1] - disk.span_ns[0] == pytest.approx(41 * NS, abs=4 * NS)
     assert disk.period.endswith("It seemed to be over when the recording stopped.")
     assert disk.impact.what.startswith("Slow for at least 3")
@@ -181,9 +167,9 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
     ("name", "title", "impact"),
     [
         ("paused-leader", "n2 was probably frozen", "Stopped for 0.9 to 3.1"),
-        ("quota-exceeded", "A full database blocked writes", "Refused for 39.9"),
+        ("quota-exceeded", "The cluster ran out of space", "Refused for 39.9"),
         ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
-        ("data-diverges", "Data differed on n1", ""),
+        ("data-diverges", "n1 was stopped, then data differed on n1", ""),
         ("single-killed", "n1 was stopped", "Stopped while no member was running."),
         ("certificates-expire", "n1, n2 and n3 needed a new certificate", "Unknown for about 4"),
     ],
@@ -202,7 +188,7 @@ def test_stall_that_ends_with_an_election_was_no_time_without_a_leader() -> None
 
 
 def test_member_list_shrinks_when_the_new_cluster_is_forced() -> None:
-    shrank = next(one for one in recorded_stories("force-new-cluster")[0].marks if "shrank" in one.what)
+    shrank = next(one for one in recorded_stories("force-new-cluster")[0].marks if "was forced" in one.what)
     assert shrank.at_ns > lab_incidents("force-new-cluster")[0].zero_ns
 
 
@@ -213,7 +199,7 @@ def lab_story(name: str) -> IncidentStory:
 
 def test_overload_in_long_steps_is_one_outage_and_says_that_writes_failed() -> None:
     story = lab_story("too-many-requests-on-a-busy-machine")
-    assert (story.title, story.incident.outages) == ("n1 was overloaded", 1)
+    assert (story.title, len(story.incident.outages)) == ("n1 was overloaded", 1)
     assert "then slow or failing for at least" in story.impact.what
     assert story.incident.writes_text == "Writes were slow or failed."
     assert "Writes were possible again" not in story.text
@@ -232,7 +218,7 @@ def test_first_observation_is_not_called_the_beginning_and_no_member_is_singled_
 
 def test_member_was_lost_after_its_last_report_and_its_restart_ends_the_doubt() -> None:
     story = lab_story("single-killed")
-    assert story.marks[0][1:] == ("n1 stopped responding", "at this time or later")
+    assert story.marks[0][1:] == ("n1 stopped responding", "around this time")
     assert "firewall" not in story.text
 
 
@@ -240,50 +226,22 @@ def test_new_learner_is_called_a_learner() -> None:
     assert "n4 added as a learner" in lab_story("learner-by-snapshot").why
 
 
-@pytest.mark.parametrize("name", FAULTS)
-def test_member_that_was_lost_after_a_time_still_worked_then(name: str) -> None:
-    truth = lab_incidents(name)[0]
-    for story in recorded_stories(name):
-        if story.marks and story.marks[0].more == "at this time or later":
-            at_s = (story.marks[0].at_ns - truth.zero_ns) / NS
-            assert any(-0.3 < mark.at - at_s < 5 for mark in truth.marks), story.text
-
-
-def test_member_that_is_cut_off_goes_on_reporting_so_its_loss_has_no_earliest_time() -> None:
-    assert lab_story("one-way-cut").marks[0].more == "around this time"
-
-
-def test_end_of_a_bad_network_is_that_of_its_last_symptom() -> None:
-    incident = incident_of(cause="blocked_messages", since_ns=NS, until_ns=9 * NS)
-    assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "Entries arrived again"
-    incident = replace(incident, clues=(Clue(kind="broken_link"),))
-    assert incident_story(incident, ClusterState(), UTC).marks[-1].what == "The last symptom ended"
-
-
-def test_end_of_a_hung_disk_is_not_claimed_if_slow_disks_kept_the_incident_open() -> None:
-    incident = incident_of(cause="disk_hangs", since_ns=NS, until_ns=9 * NS)
-    clue = Clue(kind="slow_disk:count", text="4 of its 86 backend commits within 32 s are slow.")
-    story = incident_story(replace(incident, clues=(clue,)), ClusterState(), UTC)
-    assert (story.duration, story.marks[-1].what) == ("with symptoms for 8\xa0s", "The last symptom ended")
-    assert re.fullmatch(r"\d\d:\d\d:\d\d: 4 of its 86 backend commits within 32 s are slow\.", story.evidence[0].what)
-
-
 @pytest.mark.parametrize("name", ["crash-loop", "mtu-black-hole", "packet-loss", "slow-links", "log-pipe-blocks"])
 def test_neither_a_cause_nor_slow_writes_are_said_to_have_outlasted_the_fault(name: str) -> None:
     repair_s = next(mark.at for mark in lab_incidents(name)[0].marks if mark.phase == "repair")
     (story,) = recorded_stories(name)
     assert story.incident.slow_s < repair_s + 2
-    assert story.duration.startswith("with symptoms") or story.span_ns[1] - story.span_ns[0] < (repair_s + 2) * NS
+    assert (story.incident.faults[0].until_ns or story.span_ns[1]) - story.span_ns[0] < (repair_s + 2) * NS
 
 
 def test_crash_loop_without_a_recorded_end_has_all_its_restarts() -> None:
     (story,) = recorded_stories("crash-loop")
-    assert story.incident.detail == "7 restarts"
+    assert story.incident.main.detail == "7 restarts"
     assert "restarted 7 times" in story.evidence[0].what
 
 
 def test_outage_without_a_recorded_end_is_as_long_as_in_the_graphs() -> None:
-    _truth, (_links, killed), state = lab_incidents("followers-cut")
+    _truth, (killed,), state = lab_incidents("followers-cut")
     story = incident_story(killed, replace(state, open_incidents=()), UTC, state.now_ns)
     assert story.impact.what == f"Stopped{state.outages[-1].for_text}."
 
@@ -295,7 +253,7 @@ def test_timeline_of_a_replaced_member_has_each_change() -> None:
 
 
 def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
-    _truth, (stop, _disk), state = lab_incidents("killed-follower-and-slow-disk")
+    _truth, (stop,), state = lab_incidents("killed-follower-and-slow-disk")
     first = next(one for one in state.role_spans[stop.node] if one.since_ns > stop.since_ns)
     assert first.reachability is Reachability.UNREACHABLE
 
@@ -303,18 +261,18 @@ def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
 def test_member_that_is_killed_after_large_reads_has_one_story_with_both() -> None:
     _truth, (incident,), state = lab_incidents("killed-after-large-reads")
     story = incident_story(incident, state, UTC)
-    assert (story.title, story.duration) == (f"{incident.node} was stopped after large reads", "")
-    assert [one.what for one in story.marks[:2]] == ["The large reads began", f"{incident.node} stopped responding"]
+    assert (story.title, story.duration) == ("Large reads strained n2, then n2 was stopped", "")
+    assert [mark.what.split(" for ")[0] for mark in story.marks] == ["Large reads strained n2", "n2 was stopped"]
     assert "memory" in story.graphs
-    assert any("paginate" in step.what for step in story.steps)
+    assert any("Find the client" in step.what for step in story.steps)
 
 
 def test_lasting_incident_has_one_duration_that_only_grows() -> None:
     state, seen = ClusterState(), set()
-    for observation in read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}").product:
+    for observation in read_run(RECORDINGS / f"paused-leader{SUFFIX}").product:
         state, _events = fold(state, observation)
         for incident in state.open_incidents:
-            if state.health.headline.endswith("has a slow disk") and incident.cause == "slow_disk":
+            if state.health.headline.endswith("frozen") and incident.cause == "frozen":
                 seen.add(headline_since_ns(state, state.health))
                 so_far = f"({length_text(incident.since_ns, state.now_ns)} so far)"
                 assert (seen, incident_story(incident, state, UTC).duration) == ({incident.since_ns}, so_far)

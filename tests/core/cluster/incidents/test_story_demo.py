@@ -154,7 +154,7 @@ def test_advice_for_a_reported_stop_has_no_doubt_about_a_firewall() -> None:
     (incident,) = demo.state.open_incidents
     assert demo.state.health.members["node2"].lost_text == "Stopped"
     assert "firewall" not in incident_story(incident, demo.state, UTC).text
-    guess = replace(demo.state, open_incidents=(replace(incident, is_probable=True),))
+    guess = replace(demo.state, open_incidents=(replace(incident, faults=(replace(incident.main, is_probable=True),)),))
     assert "firewall" in incident_story(incident, guess, UTC).text
 
 

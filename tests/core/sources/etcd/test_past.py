@@ -68,7 +68,7 @@ def stop_ns() -> tuple[int, int]:
 def test_incident_before_the_connection_is_over_and_has_the_live_names() -> None:
     cluster = cluster_after(logged(0, time.time_ns()))
     cluster.run(15)
-    assert [(one.cause, one.nodes, one.until_ns) for one in incidents(cluster)] == [("stopped", ("c",), stop_ns()[1])]
+    assert [(one.cause, one.nodes, one.over_ns) for one in incidents(cluster)] == [("stopped", ("c",), stop_ns()[1])]
     assert cluster.state.role_spans.keys() == cluster.state.members.keys() == {"a", "b", "c"}
     assert len(cluster.state.outages) == 1
     assert not cluster.state.has_hindsight

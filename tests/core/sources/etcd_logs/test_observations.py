@@ -144,15 +144,14 @@ def test_leader_that_missed_an_election_does_not_lead_when_the_other_logs_end() 
     assert folded(replace(history(led(10, "b", 3, "bc")), members=members))[0].health.leader is None
 
 
-def test_lost_quorum_belongs_to_the_loss_that_caused_it() -> None:
+def test_two_losses_are_one_incident_and_keep_their_times() -> None:
     faults = [fault("stopped", "b", 100, 120), fault("stopped", "c", 106, 140)]
     past = history(led(121, "a", 3, "ab"), faults, [outage(106, 121)])
     assert summaries(past) == [
-        "b was stopped for 20 s",
-        "c was stopped for 34 s; there was no leader for 15.0 to 15.5 s",
+        "b was stopped for 20 s, then c was stopped for 34 s; there was no leader for 15.0 to 15.5 s",
     ]
     assert folded(past, 110)[0].health.writes is Writes.STOPPED
-    assert [one.votes for one in incidents(past)] == [Votes(2, 3, 2), Votes(1, 3, 2)]
+    assert [one.votes for one in incidents(past)] == [Votes(1, 3, 2)]
 
 
 def test_summary_and_story_have_the_same_duration() -> None:
@@ -164,8 +163,9 @@ def test_summary_and_story_have_the_same_duration() -> None:
 def test_election_during_an_alarm_keeps_its_own_outage() -> None:
     faults = (replace(fault("no_space", "", 50, 200, is_lost=False), detail="full database"), *KILLED.faults)
     past = replace(KILLED, faults=faults, outages=(outage(50, 200, is_refused=True), *KILLED.outages))
-    full = "a full database blocked writes for 2 min 30 s to 2 min 31 s"
-    assert summaries(past) == [full, *summaries(KILLED)]
+    (incident,) = incidents(past)
+    assert [fault.cause for fault in incident.faults] == ["no_space", "stopped"]
+    assert [outage.is_refused for outage in incident.outages] == [True, False]
 
 
 def test_incident_that_outlasts_the_logs_has_its_outage() -> None:
@@ -180,13 +180,13 @@ def test_cause_without_a_beginning_does_not_get_that_of_its_effect() -> None:
 
 def test_follower_that_is_down_does_not_explain_a_transfer() -> None:
     faults = [fault("stopped", "c", 10, None), fault("leader_change", "", 100, 100, is_lost=False)]
-    stopped, transfer = incidents(history(led(100, "b", 3, "ab"), faults))
-    assert (stopped.new_leader, stopped.until_ns, transfer.cause) == (None, None, "leader_change")
+    (stopped,) = incidents(history(led(100, "b", 3, "ab"), faults))
+    assert (stopped.new_leader, stopped.text()) == ("b", "c is stopped")
 
 
 def test_fault_that_a_better_cause_hides_for_a_while_stays_one_incident() -> None:
     faults = [fault("slow_disk", "c", 10, 500, is_lost=False), fault("stopped", "c", 100, 110)]
-    assert summaries(history(faults=faults)) == ["c had a slow disk for 8 min 10 s (much)", "c was stopped for 10 s"]
+    assert summaries(history(faults=faults)) == ["c had a slow disk for 8 min 10 s (much), then c was stopped for 10 s"]
 
 
 @pytest.mark.parametrize("cause", ["stopped", "frozen", "unreachable", "partitioned", "starved", ""])

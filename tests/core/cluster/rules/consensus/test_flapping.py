@@ -16,7 +16,7 @@ def test_elections_are_one_incident_with_their_count() -> None:
     cluster.run(60)
     (incident,) = (one for one in cluster.incidents if one.cause == "flapping")
     assert incident.main.detail == "5 elections"
-    assert incident.until_ns is not None
+    assert incident.over_ns is not None
 
 
 @pytest.mark.parametrize(("size", "restarted"), [(1, ""), (1, "a"), (2, "b"), (3, "a"), (3, "bc")])

@@ -18,13 +18,13 @@ def test_cause_follows_from_how_the_connection_fails(failure: Cause, cause: str)
     assert [(one.main.cause_text, one.nodes) for one in cluster.incidents] == [(cause, ("c",))]
 
 
-def test_member_that_is_back_without_a_restart_was_probably_partitioned() -> None:
+def test_member_that_is_back_without_a_restart_gets_no_guessed_cause() -> None:
     cluster = PolledCluster()
     cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
     cluster.run(15)
     cluster.connect("c")
     cluster.run(15)
-    assert [one.main.cause_text for one in cluster.incidents] == ["probably partitioned"]
+    assert [one.main.cause_text for one in cluster.incidents] == ["unreachable"]
 
 
 def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
@@ -36,9 +36,9 @@ def test_cluster_whose_members_all_refuse_connections_is_critical() -> None:
     assert cluster.state.health.headline == "a, b and c are probably stopped"
 
 
-def test_stop_does_not_count_the_vote_of_a_member_that_is_lost_later() -> None:
+def test_incident_has_the_fewest_votes() -> None:
     cluster = PolledCluster()
     for name in "cb":
         cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
         cluster.run(20)
-    assert [(one.nodes, one.votes and one.votes.left) for one in cluster.incidents] == [(("c",), 2), (("b",), 1)]
+    assert [(one.nodes, one.votes and one.votes.left) for one in cluster.incidents] == [(("b", "c"), 1)]

@@ -25,4 +25,4 @@ def test_incident_lasts_until_each_member_has_presented_a_new_certificate() -> N
     for name, is_over in (("c", False), ("b", True)):
         cluster.present_certificate(name, 365)
         cluster.run(20)
-        assert [one.until_ns is not None for one in cluster.incidents] == [is_over]
+        assert [one.over_ns is not None for one in cluster.incidents] == [is_over]

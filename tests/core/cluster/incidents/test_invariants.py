@@ -1,0 +1,133 @@
+"""Whatever the rules find, spans are only appended, extended and ended, and a closed incident never changes."""
+
+from graphlib import TopologicalSorter
+from typing import Final
+
+from hypothesis import given
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts.alert import Alert
+from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
+from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.leader import Leadership
+from helios_desktop.core.cluster.health.writes import WriteVerdict
+from helios_desktop.core.cluster.incidents.grouping import STANDING_NS, update_incidents
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.timestamps import NS
+from tests.core.cluster.polled import PolledCluster
+from tests.examples import examples
+
+LOSSES: Final = ("stopped", "frozen", "unreachable", "partitioned")
+CRITICAL: Final = ("no_leader", "data_lost")
+
+
+class Findings:
+    """Groups given findings about a cluster whose reports always look current, and checks its alerts."""
+
+    def __init__(self) -> None:
+        self.state = PolledCluster().state
+        self._evidence, self._alerts = Evidence(self.state), Alerts()
+        self.incidents: dict[tuple[str, int], Incident] = {}
+
+    def hold(self, ticks: int, *found: str, tick_s: int = 1) -> list[Alert]:
+        """Find these, such as `stopped a`, at each tick. Return the notifications."""
+        findings = [
+            Finding(
+                cause=cause,
+                nodes=tuple(nodes),
+                text="",
+                level=Health.CRITICAL if cause in CRITICAL else Health.DEGRADED,
+            )
+            for cause, *nodes in map(str.split, found)
+        ]
+        lost = {node for finding in findings if finding.cause in LOSSES for node in finding.nodes}
+        members = {node: MemberHealth(node, reachability=Reachability.UNREACHABLE) for node in lost}
+        sent: list[Alert] = []
+        for _tick in range(ticks):
+            now = tick(self.state.now_ns + tick_s * NS)
+            state = replace(self.state, now_ns=now.received_ns, last_tick=now)
+            facts = Facts(state, self._evidence, Leadership(), {**state.health.members, **members}, WriteVerdict())
+            self.state, events = update_incidents(state, facts, findings, now)
+            reported = (event.body for event in events if isinstance(event.body, Incident))
+            for incident in (*reported, *self.state.open_incidents):
+                self._keep(incident)
+            self._alerts, changed = check_alerts(self._alerts, find_conditions(self.state, events), now.received_ns)
+            sent += changed
+        return sent
+
+    def _keep(self, incident: Incident) -> None:
+        if (before := self.incidents.get(incident.key)) is not None:
+            assert not before.is_closed
+            for old, new in zip(before.spans, incident.spans[: len(before.spans)], strict=True):
+                assert (old.key, old.since_ns) == (new.key, new.since_ns)
+                assert old.until_ns <= new.until_ns if old.is_open else old == new
+        assert incident.since_ns <= (incident.over_ns or self.state.now_ns) <= self.state.now_ns
+        self.incidents[incident.key] = incident
+
+
+CAUSES: Final = st.sampled_from([*LOSSES, *CRITICAL, "slow_disk", "crash_loop", "leader_change", "leaked_watchers"])
+
+
+@examples(40)
+@given(
+    st.lists(st.tuples(st.sampled_from([1, 2, 5, 29, 31]), st.dictionaries(st.sampled_from("abc"), CAUSES)), max_size=8)
+)
+def test_each_loss_is_named_and_announced_and_each_alert_is_resolved(steps: list[tuple[int, dict[str, str]]]) -> None:
+    cluster, sent = Findings(), list[Alert]()
+    for ticks, causes in steps:
+        sent += cluster.hold(ticks, *(f"{cause} {node}" for node, cause in causes.items()))
+    sent += cluster.hold(32)
+    lost = {node for ticks, causes in steps for node, cause in causes.items() if cause in LOSSES and ticks > 3}
+    assert lost <= {node for incident in cluster.incidents.values() for node in incident.nodes}
+    assert lost <= {node for alert in sent if alert.until_ns is None for node in alert.nodes}
+    assert not cluster.state.open_incidents
+    assert sorted({alert.number for alert in sent}) == sorted(alert.number for alert in sent if alert.until_ns)
+
+
+def test_rules_explain_only_other_rules_and_in_no_cycle() -> None:
+    assert set(TopologicalSorter({name: rule.explains for name, rule in RULES.items()}).static_order()) == set(RULES)
+
+
+def test_death_of_a_member_with_a_slow_disk_is_announced() -> None:
+    cluster = Findings()
+    assert cluster.hold(60, "slow_disk b") == []
+    (slow,) = cluster.hold(15, "slow_disk b")
+    (dead,) = cluster.hold(4, "unreachable b")
+    assert (dead.number, dead.text) == (slow.number, "b had a slow disk, and now b is unreachable.")
+    assert cluster.hold(20, "stopped b") == []  # only the cause has become clearer
+
+
+def test_brief_slowness_is_never_announced_however_often_it_comes() -> None:
+    cluster = Findings()
+    for _hiccup in range(20):
+        assert cluster.hold(8, "overload b") == cluster.hold(15) == []
+
+
+def test_same_loss_is_announced_at_most_twice() -> None:
+    cluster = Findings()
+    assert [len(cluster.hold(10, "frozen b") + cluster.hold(10)) for _time in range(4)] == [1, 1, 0, 0]
+
+
+def test_two_late_ticks_announce_an_outage_but_not_slowness() -> None:
+    assert Findings().hold(1, "no_leader", tick_s=10) == Findings().hold(2, "overload a", tick_s=3_600) == []
+    assert len(Findings().hold(2, "no_leader", tick_s=10)) == 1
+
+
+def test_sleep_of_the_monitor_does_not_lengthen_a_fault() -> None:
+    cluster = Findings()
+    cluster.hold(12, "frozen b")
+    cluster.hold(1, tick_s=70)
+    assert cluster.state.open_incidents[0].title.timed == "b was frozen for at least 12\xa0s"
+
+
+def test_member_that_is_down_for_long_does_not_absorb_later_faults() -> None:
+    cluster = Findings()
+    (first,) = cluster.hold(3, "stopped a", tick_s=STANDING_NS // NS // 2)
+    (second,) = cluster.hold(5, "stopped a", "frozen b", "no_leader")
+    assert (first.nodes, second.nodes) == (("a",), ("b",))
+    assert [alert.number for alert in cluster.hold(32, "stopped a")] == [second.number]
