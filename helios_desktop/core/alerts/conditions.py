@@ -202,12 +202,12 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
             active[key] = alert  # its resolve delay starts again
         else:
             ended = found.ended.get(key, EndedCondition(alert.text, now_ns))
-            cleared_ns = max(min(alerts.cleared.get(key, ended.until_ns), now_ns), min(alert.since_ns, now_ns))
+            cleared_ns = min(alerts.cleared.get(key, ended.until_ns), now_ns)
             ending = replace(alert, text=ended.text, after_ns=min(alert.after_ns, cleared_ns))
             if now_ns - cleared_ns < _RESOLVE_DELAYS_S[min(alert.times, len(_RESOLVE_DELAYS_S)) - 1] * NS:
                 active[key], cleared[key] = ending, cleared_ns
             else:
-                changed.append(replace(ending, until_ns=cleared_ns))
+                changed.append(replace(ending, since_ns=min(alert.since_ns, cleared_ns), until_ns=cleared_ns))
     resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
     number = alerts.last_number
     # Time goes back if a gateway continues with the state of a gateway that has another clock.

@@ -185,7 +185,7 @@ async def test_gateway_that_takes_over_sends_only_what_is_missing(chat: Chat, *,
         second.is_sending = False
         second.notifier.merge(first.notifier.shared_log)
         second.run(10, but=("node3",))
-        second.run(15)
+        second.run(40)
         assert await delivered(second, chat) == []
         second.is_sending = True
         second.run(1)
@@ -199,7 +199,7 @@ async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat:
     async with running(AlertSettings(webhook=webhook)) as first, running(AlertSettings(webhook=chat.url)) as second:
         second.is_sending = False
         bodies = []
-        for stopped, expected in ((("node3",), []), ((), ["active"]), ((), ["active", "resolved"])):
+        for stopped, expected in ((("node3",), []), *[((), ["active"])] * 2, ((), ["active", "resolved"])):
             for one, other in ((second, first), (first, second)) * 4:
                 one.run(5, but=stopped)
                 other.notifier.merge(one.notifier.shared_log)

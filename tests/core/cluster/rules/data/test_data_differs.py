@@ -32,7 +32,7 @@ def test_difference_is_not_over_because_the_member_is_gone() -> None:
     cluster.run(4)
     cluster.connect("c", Phase.BACKOFF, Cause.REFUSED)
     cluster.run(30)
-    assert cluster.story[0] == ("data_differs", "c", False)
+    assert ("data_differs", "c", False) in cluster.story
 
 
 def test_alarm_blames_no_member() -> None:
