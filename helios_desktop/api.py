@@ -45,7 +45,7 @@ from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.first_connection import FirstConnection
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.given_files import as_recording, find_files
-from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, current_recording
+from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.system.tasks import in_background
 
@@ -215,10 +215,9 @@ def read_recording(path: str | Path, *more: str | Path) -> Recording:
     """
     with TemporaryDirectory(prefix="helios-") as scratch:
         recording = as_recording(find_files([path, *more]), Path(scratch), lambda _done: None, lambda: False)
-        with current_recording(recording, time.time_ns(), lambda _done: None, lambda: False) as current:
-            incidents = tuple(row.incident for row in all_incident_rows(current, Within()))
-            with opened(current) as reader:
-                return Recording(incidents, read_manifest(reader).remarks)
+        incidents = tuple(row.incident for row in all_incident_rows(recording, Within()))
+        with opened(recording) as reader:
+            return Recording(incidents, read_manifest(reader).remarks)
 
 
 async def _wait_until_connected(monitor: Monitor) -> None:

@@ -3,6 +3,7 @@
 import inspect
 import shlex
 import sys
+import time
 from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from contextvars import ContextVar
@@ -21,11 +22,18 @@ from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.recordings.given_files import as_recording, find_files, only_recording
 from helios_desktop.core.system.terminal import escaped
+from helios_desktop.core.system.version import program_version
 
 LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
 given_logs: Final[ContextVar[Sequence[Path]]] = ContextVar("given_logs", default=())
 """The logs that the recording of this command was made from, if any."""
 files_argument: Final = click.argument("files", metavar="RECORDING | LOG...", nargs=-1, required=True, type=FILE)
+reanalyze_option: Final = click.option(
+    "--reanalyze",
+    "reanalyzes",
+    is_flag=True,
+    help="Judge a recording again with the rules of this version. The file is not changed.",
+)
 
 
 def sort_files(names: Sequence[str | Path]) -> tuple[Path | None, tuple[Path, ...]]:
@@ -78,3 +86,25 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
             raise CommandError(error.code, str(error).replace(str(path), shlex.join(map(str, logs)))) from None
         finally:
             given_logs.reset(token)
+
+
+@asynccontextmanager
+async def judged_recording(path: Path, *, reanalyzes: bool) -> AsyncIterator[Path]:
+    """Yield the recording, or for `--reanalyze` a temporary copy with new events. Raises `CommandError`."""
+    from helios_desktop.core.recordings import opening, saving  # noqa: PLC0415 - numpy would delay --help
+
+    if not reanalyzes:
+        with suppress(RecordingError), opened(path) as reader:  # the command says why it cannot be read
+            if remark := opening.version_remark(reader):
+                print_message(sys.stderr, remark)
+        yield path
+        return
+    with TemporaryDirectory(prefix="helios-") as scratch:
+        copy, creator = Path(scratch, path.name), saving.Creator(program_version(), time.time_ns())
+        await run_job(
+            lambda progress, stops: saving.rebuild(path, copy, creator, progress=progress, is_cancelled=stops),
+            "analyzing",
+            failures=SAVE_ERRORS,
+            err=sys.stderr,
+        )
+        yield copy

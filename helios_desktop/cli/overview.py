@@ -1,6 +1,5 @@
 """`helios-desktop SOURCE` with neither a display nor a terminal: headline, members and incidents, at each change."""
 
-from collections import deque
 from collections.abc import Iterable
 from typing import Final, TextIO
 
@@ -8,8 +7,9 @@ from helios_desktop.cli.event_lines import line_start
 from helios_desktop.cli.live_cluster import Listener, print_live
 from helios_desktop.cli.output import Output
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
+from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import log_time_text
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Writes
 from helios_desktop.core.model.incident import Incident
@@ -26,7 +26,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
 
     There is a new paragraph if the headline, the verdict on writes, a member or an incident changes.
     """
-    incidents = deque[tuple[str, str]](maxlen=MAX_INCIDENTS)
+    incidents = dict[tuple[str, int], str]()
     _add_incidents(incidents, monitor.log.events(0))
 
     def make_listener(output: Output) -> Listener:
@@ -40,7 +40,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
             state = monitor.state
             health = state.health
             blind_spot = [f"  {escaped(health.blind_spot)}", ""] if health.blind_spot else []
-            rows = [*_members(health, state), *blind_spot, *map(" ".join, incidents)]
+            rows = [*_members(health, state), *blind_spot, *incidents.values()]
             # Without the detail, whose durations change each second. A pause of the clients is no change either.
             causes = [finding.cause for finding in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
@@ -57,13 +57,15 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
     return await print_live(monitor, make_listener, for_s, out=out, err=err)
 
 
-def _add_incidents(lines: deque[tuple[str, str]], events: Iterable[Event]) -> None:
-    """Add the start and the text of each line, except for a change that the last line or the line of the end shows."""
+def _add_incidents(lines: dict[tuple[str, int], str], events: Iterable[Event]) -> None:
+    """Keep one line for each of the latest incidents."""
     for event in events:
         if isinstance(event.body, Incident):
-            text = escaped_line(summary(event))
-            if event.type != "incident_changed" or not (event.body.back_ns or (lines and lines[-1][1] == text)):
-                lines.append((line_start(event.at_ns, event.severity, None, is_coloured=False), text))
+            row = incident_row(event.body, event.at_ns, is_open=True)
+            start = line_start(row.at_ns, row.severity, None, is_coloured=False)
+            lines[event.body.key] = f"{start} {escaped_line(row.summary)}"
+    for key in list(lines)[:-MAX_INCIDENTS]:
+        del lines[key]
 
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:

@@ -57,6 +57,7 @@ class GivenSource:
     logs: tuple[Path, ...] = ()
     link: str = ""
     environment: Mapping[str, str] = field(default_factory=dict, repr=False)
+    reanalyzes: bool = False
 
     @property
     def is_given(self) -> bool:
@@ -69,6 +70,11 @@ class GivenSource:
             raise click.UsageError("--until works only with a recording; for a live cluster use --for.")
         if self.recording is not None and for_s is not None:
             raise click.UsageError("--for works only with a live cluster; for a recording use --since and --until.")
+
+    def check_reanalyze(self, *, reanalyzes: bool) -> None:
+        """Raise `click.UsageError` for `--reanalyze` without a recording."""
+        if reanalyzes and (self.recording is None or self.logs):
+            raise click.UsageError("--reanalyze works only with a recording; anything else gets the current rules.")
 
     async def resolve(
         self, saved_clusters: SavedClusters, secrets: Secrets, ask: Ask | None = None, *, allows_anonymous: bool = False

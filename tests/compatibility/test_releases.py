@@ -15,7 +15,11 @@ from helios_desktop import api
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, MAX_STATE_BYTES, restore, store
 from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.report_reading import read_range
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.compression import decompress
+from helios_desktop.core.model.event import summary
 from helios_desktop.core.recordings.opening import Opener
 from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
@@ -59,6 +63,34 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
     assert path.read_bytes() == before
 
 
+@pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios", "demo.helios"])
+async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, name: str) -> None:
+    path = release / name
+    recorded = {incident.key for incident in api.read_recording(path).incidents}
+    replay, _warning = await Opener(release).open(path, 0)
+    assert replay.history == path
+    seen = set[tuple[str, int]]()
+    with opened(path) as reader:
+        for percent in (*range(0, 101, 2), 50):  # plays, and then jumps
+            await replay.seek(replay.first_ns + (replay.last_ns - replay.first_ns) * percent // 100)
+            seen |= {incident.key for incident in replay.state.open_incidents}
+            if replay.log.end > replay.log.first:
+                assert replay.log[replay.log.end - 1] == reader.event(replay.log.end - 1)
+        for stored in reader.notable_events("type = 'incident_resolved'"):
+            assert (event := stored.event()) is not None
+            assert summary(event) == stored.summary
+    await replay.close()
+    assert set() < seen <= recorded
+
+
+def test_end_of_a_recording_is_read_without_folding(release: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.delattr("helios_desktop.core.cluster.projection.fold")
+    path = release / "etcd.helios"
+    assert api.read_recording(path).incidents
+    with read_range(path, None, None, Job(lambda _done: None, lambda: False)) as recorded:
+        assert recorded.summary.incidents
+
+
 def leaves(value: object, *path: object) -> set[tuple[object, ...]]:
     """Return each plain value in JSON, after its path."""
     if not isinstance(value, dict | list):
@@ -80,6 +112,8 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
                 observer.update(observer.pop(part, {}))
             for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored
                 observer["capabilities"].pop(removed, None)
+        incidents = [(item["subject"], item.get("opened_ns") or item["since_ns"]) for item in old.pop("open_incidents")]
+        assert [incident.key for incident in restore(stored).open_incidents] == incidents
         assert leaves(old) <= leaves(new)
         for observer in restore(stored).observers.values():
             assert observer.capabilities.reports_candidates is (observer.source == "")

@@ -7,28 +7,30 @@ from functools import partial
 from pathlib import Path
 from typing import TextIO
 
+from msgspec.structs import replace
+
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.event_lines import line_start, line_stream
 from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option
 from helios_desktop.cli.live_cluster import Listener, open_cluster, print_live
 from helios_desktop.cli.output import Output, has_colours, json_text, print_message, run_job, write_all
 from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row, incident_rows, open_rows
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import Checked, checked_curves, what_was_checked
 from helios_desktop.core.export.report_reading import read_range
-from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import IncidentRow, incident_rows
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, current_recording
+from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.recordings.time_arguments import Instant
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.terminal import escaped
@@ -53,9 +55,16 @@ class IncidentsOptions:
 @shared.json_lines
 @time_options.for_s("With a live cluster: exit after S seconds, or a time like 30m or 1h30m.")
 @time_options.since_until
+@reanalyze_option
 @source_argument
 async def command(
-    *, source: GivenSource, as_json: bool, for_s: float | None, since: Instant | None, until: Instant | None
+    *,
+    source: GivenSource,
+    as_json: bool,
+    for_s: float | None,
+    since: Instant | None,
+    until: Instant | None,
+    reanalyzes: bool,
 ) -> int:
     """Print the incidents of a cluster, a recording or logs, one line per incident.
 
@@ -63,11 +72,11 @@ async def command(
     """
     options = IncidentsOptions(as_json, for_s, TimeRange(since, until))
     source.check_times(options.bounds, for_s)
+    source.check_reanalyze(reanalyzes=reanalyzes)
     out, err, colour = sys.stdout, sys.stderr, has_colours()
     if source.recording is not None:
-        return await incidents_of_recording(
-            source.recording, options, now_ns=make_clock()(), out=out, err=err, colour=colour
-        )
+        async with judged_recording(source.recording, reanalyzes=reanalyzes) as path:
+            return await incidents_of_recording(path, options, out=out, err=err, colour=colour)
     async with open_cluster(source, since=since) as cluster:
         return await print_incidents(cluster.make_monitor(None), options, out=out, err=err, colour=colour)
 
@@ -93,14 +102,15 @@ async def print_incidents(
             for event in events:
                 incident = event.body
                 if isinstance(incident, Incident) and is_news(event, incident):
-                    at_ns = event.at_ns if event.type == "incident_changed" else incident.until_ns or incident.since_ns
-                    output.write(format_row(IncidentRow(event, event, incident, event.severity, at_ns, event.at_ns)))
+                    row = incident_row(incident, event.at_ns, is_open=True)
+                    at_ns = row.at_ns if event.at_ns == incident.opened_ns else incident.until_ns or event.at_ns
+                    output.write(format_row(replace(row, at_ns=at_ns, severity=event.severity)))
 
         return listener
 
     stream = line_stream(out, as_json=options.as_json, colour=colour)
     await monitor.run_past()
-    past = incident_rows(monitor.log.events(0), [monitor.state.now_ns])
+    past = incident_rows(monitor.log.events(0), open_rows(monitor.state, monitor.state.now_ns))
     write_all(stream, map(format_row, sorted(past, key=lambda row: row.at_ns)))
     printed |= {row.incident.subject: (row.incident.sentence, row.incident.severity) for row in past}
     for_s = options.watched_s
@@ -110,19 +120,18 @@ async def print_incidents(
 
 
 async def incidents_of_recording(
-    path: Path, options: IncidentsOptions, *, now_ns: int, out: TextIO, err: TextIO, colour: bool
+    path: Path, options: IncidentsOptions, *, out: TextIO, err: TextIO, colour: bool
 ) -> int:
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
     def read(progress: Progress, is_cancelled: IsCancelled) -> tuple[list[IncidentRow], Checked | None]:
         within, job = resolve_range(path, options.bounds, None), Job(progress, is_cancelled)
-        with current_recording(path, now_ns, progress, is_cancelled) as current:
-            if rows := all_incident_rows(current, within):
-                return rows, None
-            with read_range(current, within.since_ns, within.until_ns, job) as recorded:
-                curves = checked_curves(recorded.span)
-                recorded.fill(curves, job)
-                return [], what_was_checked(recorded.summary, curves)
+        if rows := all_incident_rows(path, within):
+            return rows, None
+        with read_range(path, within.since_ns, within.until_ns, job) as recorded:
+            curves = checked_curves(recorded.span)
+            recorded.fill(curves, job)
+            return [], what_was_checked(recorded.summary, curves)
 
     rows, checked = await run_job(read, "reading", failures=(*SAVE_ERRORS, ExportCancelled), err=err)
     if not rows:
@@ -144,14 +153,14 @@ def _record(row: IncidentRow) -> dict[str, object]:
     return {
         "type": "incident",
         "severity": row.severity.name.lower(),
-        "summary": summary(row.event),
+        "summary": row.summary,
         **row.incident.record(),
         "duration_s": row.duration_ns / NS,
     }
 
 
 def _line(row: IncidentRow, *, is_coloured: bool) -> str:
-    text = summary(row.event)
-    if row.incident.until_ns is None and row.duration_ns >= NS and not row.incident.is_countdown:
+    text = row.summary
+    if row.incident.over_ns is None and row.duration and row.duration_ns >= NS:
         text = f"{text}; not resolved after {duration_text(row.duration_ns)}"
     return f"{line_start(row.at_ns, row.severity, None, is_coloured=is_coloured)} {escaped(text)}"

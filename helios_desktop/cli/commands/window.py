@@ -4,7 +4,6 @@ import difflib
 import os
 import re
 import sys
-import time
 from collections.abc import Coroutine, Iterable
 from contextlib import nullcontext
 from dataclasses import replace
@@ -17,7 +16,7 @@ import click
 from helios_desktop.cli import options as shared
 from helios_desktop.cli import time_options
 from helios_desktop.cli.exit_codes import CommandError, ExitCode
-from helios_desktop.cli.file_arguments import recording_of_logs
+from helios_desktop.cli.file_arguments import judged_recording, reanalyze_option, recording_of_logs
 from helios_desktop.cli.output import ProgressLine
 from helios_desktop.cli.prompt import is_interactive
 from helios_desktop.cli.source_options import GivenSource, optional_source_argument
@@ -70,6 +69,7 @@ window_options: Final = shared.combined(
             help="Seconds until the screenshot (default: 5).",
         ),
         click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800)."),
+        reanalyze_option,
     ]
 )
 
@@ -110,6 +110,7 @@ def open_window(
     screenshot: Path | None,
     after_s: float | None,
     size: tuple[int, int] | None,
+    reanalyzes: bool = False,
     or_terminal: bool = False,
     since: Instant | None = None,
 ) -> int | Coroutine[Any, Any, int]:
@@ -125,9 +126,10 @@ def open_window(
         raise click.UsageError("--screenshot needs a source: use --demo, a URL or the name of a saved cluster.")
     if since is not None and not source.cluster.name:
         raise click.UsageError("--since needs an etcd cluster, like ssh://cp1. For a part of a file, use “trim”.")
+    source.check_reanalyze(reanalyzes=reanalyzes)
     since_ns = None if since is None else time_options.past_ns(since)
     # The other commands print what happens from now on, and need no past.
-    source = replace(source, demo=replace(source.demo, has_past=True))
+    source = replace(source, demo=replace(source.demo, has_past=True), reanalyzes=reanalyzes)
     is_offscreen = screenshot is not None
     for_s = WITHOUT_TERMINAL_S if or_terminal else None
     if not is_offscreen and not has_display():
@@ -147,7 +149,7 @@ def open_window(
     from helios_desktop.qt.app.single_instance import OpenRequest  # noqa: PLC0415 - the same
 
     start = desktop.StartOptions(
-        OpenRequest(source.cluster, source.demo, source.recording, source.link, source.logs, since_ns),
+        OpenRequest(source.cluster, source.demo, source.recording, source.link, source.logs, since_ns, reanalyzes),
         source.resolve,
         theme,
         None if screenshot is None else desktop.Screenshot(screenshot, after_s or 5.0, size or (1280, 800)),
@@ -201,10 +203,10 @@ async def _show_files_in_terminal(source: GivenSource) -> int:
     from helios_desktop.cli.commands import incidents  # noqa: PLC0415 - it loads numpy, which would delay --help
 
     opening = recording_of_logs(source.logs, {}) if source.recording is None else nullcontext(source.recording)
-    async with opening as path:
+    async with opening as given, judged_recording(given, reanalyzes=source.reanalyzes) as path:
         if not _has_terminal():
             return await incidents.incidents_of_recording(
-                path, incidents.IncidentsOptions(), now_ns=time.time_ns(), out=sys.stdout, err=sys.stderr, colour=False
+                path, incidents.IncidentsOptions(), out=sys.stdout, err=sys.stderr, colour=False
             )
         from helios_desktop.cli.terminal.recording import show_recording_view  # noqa: PLC0415 - it needs Textual
 

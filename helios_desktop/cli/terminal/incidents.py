@@ -11,11 +11,12 @@ from textual.content import Content
 from helios_desktop.cli.terminal.cells import CRITICAL, FAINT, QUIET, STRONG, WARNING, left, line, spread, wrapped
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
+from helios_desktop.core.cluster.incidents.rows import final_rows, incident_row
 from helios_desktop.core.cluster.incidents.story import EvidenceLine, incident_story
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_types import SEVERITY_SIGNS, Severity
-from helios_desktop.core.model.formatting import date_text, length_text, minute_text, time_text
+from helios_desktop.core.model.formatting import date_text, minute_text, time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 
@@ -23,21 +24,14 @@ _COLOURS: Final = {Severity.WARNING: WARNING, Severity.CRITICAL: CRITICAL}
 _SHELL_WORD: Final = re.compile(r"""(?:'[^']*'|"(?:\\.|[^"\\])*"|\\.|\S)+""")
 
 
-def incident_row(moment: Moment, incident: Incident, width: int) -> Content:
+def incident_line(moment: Moment, incident: Incident, width: int) -> Content:
     """Return when an incident began, what happened, and for how long."""
-    is_open = incident in moment.state.open_incidents
-    is_lasting = is_open and moment.first_ns is None and (moment.is_live or moment.health.level is not Health.UNKNOWN)
-    colour = _COLOURS.get(incident.severity, QUIET) if is_lasting else FAINT
-    if incident.until_ns is not None:
-        has_duration = incident.title.has_duration
-        end = length_text(incident.since_ns, incident.until_ns) if has_duration else ""
-    elif is_lasting:
-        end = "ongoing" if incident.back_ns is None else "recovering"
-    else:
-        end = "end unknown"
-    text = moment.names.shorten(incident.sentence), STRONG if is_open else ""
-    sign = f" {SEVERITY_SIGNS[incident.severity]} ", colour
-    return spread(line(_time(moment, incident.since_ns), sign, text), (end, colour), width)
+    is_watched = moment.first_ns is None and (moment.is_live or moment.health.level is not Health.UNKNOWN)
+    row = incident_row(incident, moment.now_ns, is_open=is_watched and incident in moment.state.open_incidents)
+    colour = _COLOURS.get(row.severity, QUIET) if row.is_open else FAINT
+    text = moment.names.shorten(row.sentence), STRONG if row.is_open else ""
+    sign = f" {SEVERITY_SIGNS[row.severity]} ", colour
+    return spread(line(_time(moment, row.at_ns), sign, text), (row.state or row.duration, colour), width)
 
 
 def event_row(moment: Moment, event: Event, width: int) -> Content:
@@ -80,8 +74,9 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
     if moment.first_ns is None:
         story = incident_story(incident, moment.state, None)
     else:
-        last_ns = moment.now_ns if incident in moment.state.open_incidents else None
-        story = incident_story(incident, replace(moment.state, open_incidents=()), None, last_ns)
+        final = ((row.incident, row.last_ns) for row in final_rows(moment.state) if row.incident.key == incident.key)
+        ended, last_ns = next(final, (incident, None))
+        story = incident_story(ended, replace(moment.state, open_incidents=()), None, last_ns)
     marks = (statement(mark.what, mark.more, f"{time_text(mark.at_ns, None)}  ") for mark in story.marks)
     return [
         *wrapped(line((moment.names.shorten(story.title), STRONG), (f" {story.duration}", QUIET)), width),

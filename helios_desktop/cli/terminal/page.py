@@ -9,7 +9,7 @@ from textual.content import Content
 from helios_desktop.cli.terminal import cells
 from helios_desktop.cli.terminal.cells import FAINT, QUIET, RAISED, STRONG, WARNING, box, left, line, spread, wrapped
 from helios_desktop.cli.terminal.graphs import FIXED_ROWS, MemberGraph, graph_rows, member_graphs
-from helios_desktop.cli.terminal.incidents import event_row, incident_row, why_rows
+from helios_desktop.cli.terminal.incidents import event_row, incident_line, why_rows
 from helios_desktop.cli.terminal.members import member_rows
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.headline import headline_since_ns
@@ -228,7 +228,7 @@ def _incidents(moment: Moment, choices: Choices, width: int, height: int) -> lis
     )
     present = present if moment.first_ns is None else "No incidents."
     for number, incident in enumerate(listed(moment)[first : first + height - 2], first):
-        row = left((present, QUIET), inner) if incident is None else incident_row(moment, incident, inner)
+        row = left((present, QUIET), inner) if incident is None else incident_line(moment, incident, inner)
         rows.append(line("› ", row).stylize_before(RAISED) if number == selected else line("  ", row))
     return box("Incidents", str(len(moment.incidents) or ""), rows, width, height)
 

@@ -31,7 +31,7 @@ from helios_desktop.core.sources.registry import SOURCES
 FOLD_VERSION: Final = 71
 """Raise this version whenever the same observations lead to another state, or the fields of the state change.
 
-Checkpoints of another version are created again from the observations, or else by `foreign_checkpoint.py`.
+Runs of another version keep their events. `restore` must upgrade the checkpoints of each release.
 """
 MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 """The largest state that is restored, as JSON."""

@@ -2,14 +2,32 @@
 
 from collections.abc import Callable
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, RecordedObservation
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
 
 Listener = Callable[[Observation, tuple[Event, ...]], None]
+StoredEvents = tuple[Event, ...] | None
+"""The events that another version has derived from an observation; None if the fold is to derive them."""
+
+
+def fold_as_recorded(
+    state: ClusterState, observation: Observation, stored: StoredEvents
+) -> tuple[ClusterState, tuple[Event, ...]]:
+    """Fold an observation. Stored events and their incidents take the place of what this version would find."""
+    after, events = fold(state, observation)
+    if stored is None:
+        return after, events
+    reported = (event.body for event in stored if isinstance(event.body, Incident))
+    latest = {incident.key: incident for incident in (*state.open_incidents, *reported)}
+    still_open = tuple(incident for incident in latest.values() if not incident.is_closed)
+    return replace(after, open_incidents=still_open), stored
 
 
 class ClusterProjection:
@@ -25,12 +43,12 @@ class ClusterProjection:
         self.log = log
         self.series = series
 
-    def apply(self, observation: Observation) -> RecordedObservation:
+    def apply(self, observation: Observation, stored: StoredEvents = None) -> RecordedObservation:
         """Apply one observation. Return it with its events and their numbers in the log.
 
         If the fold raises an exception, the state stays as it was.
         """
-        after, events = fold(self.state, observation)
+        after, events = fold_as_recorded(self.state, observation, stored)
         self.series.add(self.state, after, observation)
         self.state = after
         return RecordedObservation(observation, events, self.log.extend(events))

@@ -132,8 +132,7 @@ def _template_values(
     manifest, reader, sessions, missing = recorded.manifest, recorded.reader, summary.sessions, summary.missing
     described = _described(summary, about)
     stories = [
-        incident_story(incident.incident, _end_state(incident, summary), clock.zone, incident.end_ns)
-        for incident in described
+        incident_story(incident.incident, _end_state(incident), clock.zone, incident.end_ns) for incident in described
     ]
     main = described[0].incident if len(described) == 1 else None
     curves = [Curves(_overlap(story.range_ns, span), story.graphs) for story in stories]
@@ -184,13 +183,9 @@ def _described(summary: RangeSummary, about: tuple[str, int] | None) -> list[Rep
     return sorted(chosen, key=lambda row: row.incident.since_ns)
 
 
-def _end_state(incident: ReportedIncident, summary: RangeSummary) -> ClusterState:
+def _end_state(incident: ReportedIncident) -> ClusterState:
     """Return the last state of its session. What was open at the end of an earlier session was no longer watched."""
-    return (
-        incident.session.end
-        if incident.session is summary.sessions[-1]
-        else replace(incident.session.end, open_incidents=())
-    )
+    return incident.session.end if incident.row.is_open else replace(incident.session.end, open_incidents=())
 
 
 def _overlap(wanted: Range, span: Range) -> Range:

@@ -7,14 +7,13 @@ checkpoint before a time of interest is folded again.
 import dataclasses
 import time
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import contextmanager, suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
+from helios_desktop.core.cluster.checkpoint import CheckpointError, restore
 from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS
 from helios_desktop.core.cluster.history.series import SamplesError, restore_series, with_leading_gap
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
@@ -23,14 +22,13 @@ from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_graphs import Curves, Range
 from helios_desktop.core.export.report_summary import SUMMARY_TYPES, RangeSummary, RecordedPart
 from helios_desktop.core.journal.copying import TimeSlice, Within, split_at_holes, time_slices
-from helios_desktop.core.journal.files import new_recording, opened
-from helios_desktop.core.journal.manifest import Manifest, cluster_meta, find_manifest
+from helios_desktop.core.journal.files import opened
+from helios_desktop.core.journal.manifest import Manifest, find_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
-from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.recordings.reprocess import refold_slices, slice_start
+from helios_desktop.core.recordings.reprocess import slice_start
 
 MAX_STORY_EVENTS: Final = 10_000
 _CHECKPOINTS_AT_ONCE: Final = 5
@@ -59,12 +57,9 @@ class RecordedRange:
 @contextmanager
 def read_range(source: Path, since_ns: int | None, until_ns: int | None, job: Job) -> Iterator[RecordedRange]:
     """Yield what `source` recorded in [since_ns, until_ns). Raises `RecordingError` and `ExportCancelled`."""
-    with ExitStack() as stack:
-        reader = stack.enter_context(opened(source))
-        stack.enter_context(reader.snapshot())
+    with opened(source) as reader, reader.snapshot():
         manifest = find_manifest(reader)
         span = _recorded_range(manifest, since_ns, until_ns)
-        reader = _with_current_events(reader, span, stack, job)
         missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
         parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
         read = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
@@ -85,27 +80,6 @@ def _recorded_range(manifest: Manifest, since_ns: int | None, until_ns: int | No
         return first_ns, end_ns
     requested_ns = first_ns if since_ns is None else since_ns
     return requested_ns, max(requested_ns, until_ns or requested_ns) + 1
-
-
-def _with_current_events(reader: JournalReader, span: Range, stack: ExitStack, job: Job) -> JournalReader:
-    """Return the same recording, or a temporary one with new events if another version has derived them."""
-    within = Within(*span)
-    slices = time_slices(reader, within)
-    if all(time_slice.run.fold == FOLD_VERSION for time_slice in slices):
-        return reader
-    path = Path(stack.enter_context(TemporaryDirectory(prefix="helios-"))) / "report.helios"
-    total, done = sum(time_slice.observations for time_slice in slices), 0
-
-    def step(count: int) -> None:
-        nonlocal done
-        done += count
-        job.update(min(0.8, 0.8 * done / total))
-
-    with new_recording(path) as new:
-        writer = Writer(new.connection)
-        writer.describe(cluster_meta(reader.meta()))
-        refold_slices(writer, reader, slices, within, step)
-    return stack.enter_context(opened(path))
 
 
 def _read_session(
@@ -139,7 +113,7 @@ def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Ma
     while True:
         firsts_ns = [spans[0].since_ns for spans in found.values() if len(spans) >= MAX_ROLE_SPANS]
         since_ns = max(firsts_ns, default=0)
-        row = reader.checkpoint(reader.seq_at(since_ns), FOLD_VERSION) if since_ns > part.first_ns else None
+        row = reader.checkpoint(reader.seq_at(since_ns)) if since_ns > part.first_ns else None
         if row is None or row.run != part.run.id:
             return found
         try:

@@ -5,6 +5,8 @@ from dataclasses import dataclass, field
 from itertools import chain
 from typing import Final, NamedTuple
 
+from helios_desktop.core.cluster.incidents.grouping import open_incident_events
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, final_rows, incident_rows, open_rows
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
@@ -14,7 +16,7 @@ from helios_desktop.core.model.event import summary as event_summary
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.health import ClusterHealth
-from helios_desktop.core.model.incident import Ending, Incident, Outage
+from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.sources.registry import SOURCES
@@ -49,18 +51,24 @@ class RecordedPart:
 class ReportedIncident(NamedTuple):
     """An incident as it was known in the end."""
 
-    incident: Incident
+    row: IncidentRow
     session: RecordedPart
 
     @property
+    def incident(self) -> Incident:
+        """The incident of the row."""
+        return self.row.incident
+
+    @property
     def end_ns(self) -> int:
-        """When the incident was over, or the end of its session."""
-        return self.incident.until_ns or self.session.until_ns
+        """When the incident was over, or was last observed."""
+        return self.incident.until_ns or self.row.last_ns
 
     @property
     def is_disturbance(self) -> bool:
         """Whether the incident disturbed the cluster, unlike a certificate that expires, for example."""
-        return self.incident.cause in RULES and RULES[self.incident.cause].scope is not Scope.CONDITION
+        causes = (fault.cause for fault in self.incident.faults)
+        return any(cause not in RULES or RULES[cause].scope is not Scope.CONDITION for cause in causes)
 
 
 class Line(NamedTuple):
@@ -94,7 +102,7 @@ class RangeSummary:
     @property
     def is_open(self) -> bool:
         """Whether an incident lasts at the end of the range."""
-        return any(row.incident.until_ns is None and row.session is self.sessions[-1] for row in self.incidents)
+        return any(reported.row.is_open for reported in self.incidents)
 
     @property
     def end(self) -> ClusterState:
@@ -106,17 +114,24 @@ def read_summary(sessions: Sequence[RecordedPart], missing: Sequence[MissingSpan
     """Group the events of a range by incident."""
     found: dict[tuple[str, int], ReportedIncident] = {}
     for session in sessions:
-        events = (event.body for event in session.events if isinstance(event.body, Incident))
-        for incident in (*session.begin.open_incidents, *events, *session.end.open_incidents):
-            found[incident.key] = ReportedIncident(incident, session)
+        later = final_rows(session.end)
+        if session is sessions[-1]:  # the end of the report is its present
+            later += (row for row in open_rows(session.end, session.until_ns) if row.incident.over_ns is None)
+        for row in incident_rows(chain(open_incident_events(session.begin), session.events), later):
+            found[row.incident.key] = ReportedIncident(row, session)
     return RangeSummary(sessions, missing, sorted(found.values(), key=lambda row: row.incident.since_ns))
+
+
+def _danger(fault: Fault) -> int:
+    """Return how much a fault endangers the data; 0 if it does not. The data of one member can be replaced."""
+    is_about_data = fault.cause in _DATA_TITLES and not (fault.cause == "data_lost" and fault.node)
+    return len(_DATA_TITLES) - list(_DATA_TITLES).index(fault.cause) if is_about_data else 0
 
 
 def importance(reported_incident: ReportedIncident) -> tuple[int, int, int, Severity]:
     """Sort key: danger to the data, then the length of the outage, then the severity."""
     incident, outage = reported_incident.incident, reported_incident.incident.outage
-    is_about_data = incident.cause in _DATA_TITLES and (incident.cause != "data_lost" or not incident.main.node)
-    danger = len(_DATA_TITLES) - list(_DATA_TITLES).index(incident.cause) if is_about_data else 0
+    danger = max(map(_danger, incident.faults))
     lengths_ns = (-1, -1) if outage is None else (outage.shortest_ns, outage.longest_ns or 0)
     return danger, *lengths_ns, incident.severity
 
@@ -135,11 +150,12 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
         return title, as_sentence(_leader_text(summary.end.health), summary.end.health.leader or "")
     main = max(reversed(summary.incidents), key=importance)
     incident, more = main.incident, len(summary.incidents) - 1
-    reason = [f"There were {len(summary.incidents)} incidents." if more else incident.sentence]
-    if importance(main)[0]:
-        title = "Data may have been lost" if incident.main.is_probable else _DATA_TITLES[incident.cause]
+    reason = [f"There were {len(summary.incidents)} incidents." if more else main.row.sentence]
+    if _danger(worst := max(incident.faults, key=_danger)):
+        title = "Data may have been lost" if worst.is_probable else _DATA_TITLES[worst.cause]
     elif incident.outage is not None:
-        title = _capitalised(incident.outage.phrase) + incident.outage.among(len(summary.outages))
+        count = len(summary.outages) + sum(row.incident.unlisted_outages for row in summary.incidents)
+        title = _capitalised(incident.outage.phrase) + incident.outage.among(count)
     elif any(row.incident.slow_s > _BRIEF_S for row in summary.incidents):
         title = "Writes were slow"
     elif all(row.incident.wrote and row.incident.is_begin_seen for row in summary.incidents):
@@ -155,13 +171,11 @@ def headline(summary: RangeSummary) -> tuple[str, str]:
 def _resolution(summary: RangeSummary) -> str:
     """Return whether the incidents are over, as a sentence; "" if one cannot be undone."""
     is_one = len(summary.incidents) == 1
-    if any(incident.back_ns is None for incident in summary.end.open_incidents):
-        return f"At the end of this report, {'it' if is_one else 'at least one'} was not resolved."
     if summary.is_open:
-        return f"At the end of this report, {'it' if is_one else 'all'} seemed to be over."
+        return f"At the end of this report, {'it' if is_one else 'at least one'} was not resolved."
     if any(row.incident.until_ns is None for row in summary.incidents):
         return f"The end of {'it' if is_one else 'at least one'} was not recorded."
-    if any(row.incident.ending is Ending.EXPIRED for row in summary.incidents):
+    if any(fault.ending is Ending.EXPIRED for row in summary.incidents for fault in row.incident.faults):
         return ""
     return "It is resolved." if is_one else "All are resolved."
 
@@ -183,7 +197,7 @@ def _leader_text(health: ClusterHealth) -> str:
 
 def lines(summary: RangeSummary, without: Incident | None = None) -> list[Line]:
     """Return the lines of the incidents, of changes of the members, and of missing data, oldest first."""
-    found = [_incident_line(row.incident) for row in summary.incidents if row.incident is not without]
+    found = [_incident_line(row) for row, _session in summary.incidents if row.incident is not without]
     for session in summary.sessions:
         changes = (event for event in session.events if event.type == "peer_change")
         found += (Line(event.at_ns, "back", as_sentence(event_summary(event), event.node)) for event in changes)
@@ -206,12 +220,8 @@ def gap_reason(gap: MissingSpan) -> str:
     return {BETWEEN_RUNS: "Helios Desktop was not running", DELETED: "deleted by retention"}.get(gap.reason, gap.reason)
 
 
-def _incident_line(incident: Incident) -> Line:
-    outage, more = incident.outage, ""
-    if outage is not None and outage.ended_ns is None:
-        more = as_sentence(outage.phrase)
-    elif outage is None and incident.cause != "slow_writes":
-        more = incident.writes_text
+def _incident_line(row: IncidentRow) -> Line:
     signs = {Severity.CRITICAL: "critical", Severity.WARNING: "lost"}
-    sign = signs.get(incident.severity, "back" if incident.new_leader is None else "leader")
-    return Line(incident.since_ns, sign, as_sentence(incident.summary(""), *incident.nodes), more)
+    sign = signs.get(row.severity, "back" if row.incident.new_leader is None else "leader")
+    more = row.writes if row.what == row.sentence else ""  # otherwise the summary has the outage
+    return Line(row.at_ns, sign, as_sentence(row.summary, *row.incident.nodes), more)

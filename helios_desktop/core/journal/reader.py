@@ -6,6 +6,7 @@ are invalid.
 """
 
 import json
+from bisect import bisect_right
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
@@ -20,6 +21,7 @@ from helios_desktop.core.journal.chunk import (
     decode_counts,
     decode_lines,
     inflate,
+    numbered,
 )
 from helios_desktop.core.journal.database import (
     GuardedConnection,
@@ -29,7 +31,7 @@ from helios_desktop.core.journal.database import (
     select_integers,
 )
 from helios_desktop.core.journal.errors import DamagedError
-from helios_desktop.core.journal.events import EVENT_COLUMNS, JournalRow, StoredEvent, periodic_events
+from helios_desktop.core.journal.events import EVENT_COLUMNS, JournalRow, StoredEvent, periodic_events, plain_event
 from helios_desktop.core.journal.notes import COLUMNS, Note
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.event import Event
@@ -224,6 +226,27 @@ class JournalReader:
 
         Raises `DamagedError`.
         """
+        for chunk, lines, wanted in self._chunks_between(after, until):
+            for seq in wanted:
+                check_cancelled()
+                yield seq, lines[seq - chunk.first_seq].observation()
+
+    def observations_with_events(self, after: int, until: int) -> Iterator[tuple[int, Observation, tuple[Event, ...]]]:
+        """Yield the same as `observations`, each with the events that got their numbers at that observation."""
+        for chunk, lines, wanted in self._chunks_between(after, until):
+            firsts = [first for _seq, first, _line in numbered(lines, chunk)]
+            notable = self.notable_events("id >= ? AND id < ?", chunk.first_event, chunk.end_event)
+            by_seq: dict[int, list[StoredEvent]] = {}
+            for stored in sorted((*notable, *periodic_events(lines, chunk)), key=lambda stored: stored.id):
+                by_seq.setdefault(chunk.first_seq + bisect_right(firsts, stored.id) - 1, []).append(stored)
+            for seq in wanted:
+                check_cancelled()
+                observation = lines[seq - chunk.first_seq].observation()
+                # An event in the format of a later version gets a substitute, so that the next ones keep their numbers.
+                events = (stored.event() or plain_event(observation, stored.node) for stored in by_seq.get(seq, ()))
+                yield seq, observation, tuple(events)
+
+    def _chunks_between(self, after: int, until: int) -> Iterator[tuple[ChunkHeader, list[ChunkLine], range]]:
         while after < until:
             with self.snapshot():
                 chunk = self.last_chunk("first_seq <= ?", after + 1)
@@ -234,9 +257,7 @@ class JournalReader:
                 if chunk.last_seq <= after:
                     raise DamagedError("its rows are out of order")
                 lines = self.lines(chunk)
-            for seq in range(max(after + 1, chunk.first_seq), min(until, chunk.last_seq) + 1):
-                check_cancelled()
-                yield seq, lines[seq - chunk.first_seq].observation()
+            yield chunk, lines, range(max(after + 1, chunk.first_seq), min(until, chunk.last_seq) + 1)
             after = chunk.last_seq
 
     def seq_at(self, at_ns: int) -> int:
@@ -284,21 +305,12 @@ class JournalReader:
         """Return bookmarks and notes in order of their time."""
         return [Note(*row) for row in self._connection.execute(f"SELECT {COLUMNS} FROM note ORDER BY at_ns, id")]  # noqa: S608 - our own names
 
-    def checkpoint(self, seq: int, fold: int) -> CheckpointRow | None:
-        """Return the last checkpoint of this fold version at `seq` or before."""
-        return self._last_checkpoint("seq <= ? AND fold = ?", seq, fold)
-
-    def start_checkpoint(self, run: RunRow, seq: int) -> CheckpointRow | None:
-        """Return the run's last checkpoint at `seq` or before that its observations do not lead to, of any fold."""
-        return self._last_checkpoint(
-            f"seq <= ? AND run = ? AND (seq < ? OR {_IS_AFTER_HOLE})", seq, run.id, run.first_seq
-        )
-
-    def _last_checkpoint(self, where: str, *values: int) -> CheckpointRow | None:
+    def checkpoint(self, seq: int) -> CheckpointRow | None:
+        """Return the last checkpoint at `seq` or before."""
         row = self._connection.execute(
-            "SELECT seq, at_ns, run, next_event, fold, state, samples FROM checkpoint "  # noqa: S608 - ours
-            f"WHERE {where} ORDER BY seq DESC LIMIT 1",
-            values,
+            "SELECT seq, at_ns, run, next_event, fold, state, samples FROM checkpoint "
+            "WHERE seq <= ? ORDER BY seq DESC LIMIT 1",
+            (seq,),
         ).fetchone()
         if row is None:
             return None

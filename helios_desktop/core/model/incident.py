@@ -299,6 +299,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     spans: tuple[Span, ...] = ()
     outages: tuple[Outage, ...] = ()
     """Oldest first. No other incident has the same."""
+    unlisted_outages: int = 0
+    """0.2.0 kept the longest outage, and only counted the others."""
     clues: tuple[Clue, ...] = ()
     new_leader: str | None = None
     """The last leader, if a member had a fault and the leader has changed."""
@@ -391,6 +393,11 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         """The outage that lasts, or else the longest."""
         return max(self.outages, key=lambda outage: (outage.ended_ns is None, outage.weight), default=None)
 
+    @property
+    def outage_count(self) -> int:
+        """How many outages there were."""
+        return len(self.outages) + self.unlisted_outages
+
     def lasted_until_ns(self, found_ns: int) -> int:
         """Return when the incident was over, or else until when it lasted if its rules still fired at `found_ns`."""
         lingers_ns = min((span.lingers_ns for span in self.spans if span.is_lasting), default=0)
@@ -403,7 +410,13 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
             fault if fault.until_ns else replace(fault, until_ns=max(fault.since_ns, until_ns), is_end_seen=False)
             for fault in self.faults
         )
-        return replace(self, is_closed=True, faults=tuple(faults))
+        outages = (
+            replace(outage, ended_ns=outage.lasted_ns, is_begin_seen=False)  # which leaves it without an upper limit
+            if outage.ended_ns is None and outage.shortest_ns
+            else outage
+            for outage in self.outages
+        )
+        return replace(self, is_closed=True, faults=tuple(faults), outages=tuple(outages))
 
     def faults_of(self, node: str, since_ns: int, until_ns: int) -> list[Fault]:
         """Return the faults that a member had within a time."""
@@ -452,7 +465,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         outage = self.outage
         if outage is None or outage.ended_ns is None:
             return what, ""
-        among = outage.among(len(self.outages))
+        among = outage.among(self.outage_count)
         if not (self.is_logged and outage.is_leaderless):
             return what, outage.phrase + among
         if all(fault.cause == "no_leader" for fault in self.faults):

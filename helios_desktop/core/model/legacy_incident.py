@@ -1,23 +1,30 @@
 """Reads the incidents that 0.2.0 has stored. Each had one cause, and kept only its longest outage."""
 
-from typing import Any
+from typing import Annotated, Any, Final
 
 import msgspec
-from msgspec import Struct
+from msgspec import Meta, Struct
 
 from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.model.incident import Fault
 from helios_desktop.core.model.timestamps import NS
+
+_MAX_COPIED_BYTES: Final = 1_000_000
+"""Each member gets a copy of the cause and the detail. A manipulated file could fill the memory with them."""
+_Natural = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 
 class _OldIncident(Struct):
     """The fields that have no counterpart of the same name."""
 
-    since_ns: int
+    since_ns: _Natural
     phrases: tuple[str, str]
     nodes: tuple[str, ...] = ()
-    until_ns: int | None = None
-    back_ns: int | None = None
+    until_ns: _Natural | None = None
+    back_ns: _Natural | None = None
     times: int = 1
+    lingers_ns: _Natural = 0
+    outages: _Natural = 0
     outage: dict[str, Any] | None = None
 
 
@@ -30,9 +37,13 @@ def upgraded_incident(stored: object) -> object:
     last_ns = over_ns or since_ns
     word = "for" if old.times == 1 else "on and off for"
     word += " at least" if stored.get("is_logged") and not stored.get("is_begin_seen") else ""
-    duration = f" {word} {length_text(since_ns, last_ns)}" if NS <= last_ns - since_ns < 2**63 else ""
+    duration = f" {word} {length_text(since_ns, last_ns)}" if last_ns - since_ns >= NS else ""
     present, past = old.phrases
-    shared = {key: value for key, value in stored.items() if value is not None and not isinstance(value, list | dict)}
+    if stored.get("ending") == "removed":
+        past += f", until {'it was' if len(old.nodes) == 1 else 'they were'} removed"
+    shared = {key: stored[key] for key in (*Fault.__struct_fields__, "lingers_ns") if stored.get(key) is not None}
+    if len(msgspec.json.encode(shared)) * len(old.nodes) > _MAX_COPIED_BYTES:
+        raise msgspec.ValidationError("the incident is too large")
     faults = [shared | {"node": node, "until_ns": over_ns} for node in old.nodes or ("",)]
     held = {"until_ns": last_ns, "found_ns": since_ns, "last_ns": last_ns, "is_open": over_ns is None}
     return stored | {
@@ -42,6 +53,7 @@ def upgraded_incident(stored: object) -> object:
         "faults": faults,
         "spans": [fault | held for fault in faults],
         "outages": [] if old.outage is None else [old.outage],
+        "unlisted_outages": max(0, old.outages - 1),
         "title": {
             "present": present.replace("{duration}", ""),
             "past": past.replace("{duration}", ""),

@@ -17,7 +17,7 @@ from helios_desktop.core.journal.search import first_led_ns
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.replay import Replay, open_replay
-from helios_desktop.core.recordings.saving import Creator, needs_rebuild, rebuild
+from helios_desktop.core.recordings.saving import Creator, rebuild
 from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
@@ -31,9 +31,9 @@ _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
 _MAX_ADDRESSES: Final = 1_000
 """More than any cluster has. A manipulated recording can contain millions."""
 
-_NOTES: Final = "To keep notes that you add, save it as a new recording."
-_EARLIER: Final = f"Recorded by an earlier version, and shown with the current rules. {_NOTES}"
-_LATER: Final = f"Recorded by a later version: update Helios Desktop to see all that it found. {_NOTES}"
+_EARLIER: Final = "Recorded by an earlier version. Its incidents are shown as recorded; --reanalyze judges them again."
+_LATER: Final = "Recorded by a later version: update Helios Desktop to see all that it found."
+_COPY: Final = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
 
 
 @dataclass(frozen=True)
@@ -55,20 +55,20 @@ class _Readable:
 class Opener:
     """Opens recordings, and never changes them.
 
-    A copy in `folder` is rebuilt from the observations if another version derived the events, or if something other
-    than the observations is damaged.
+    A copy in `folder` is rebuilt from the observations on request, or if something other than them is damaged.
     """
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
         self._copies = 0
 
-    async def open(self, path: Path, now_ns: int) -> tuple[Replay, str]:
+    async def open(self, path: Path, now_ns: int, *, reanalyzes: bool = False) -> tuple[Replay, str]:
         """Return a replay, and a sentence about missing parts, "" if the recording is complete.
 
         The replay begins when the leader and the members are known. Raises `RecordingError`.
         """
-        found = await in_thread(lambda: self._find_readable(path, now_ns))
+        find = self._rebuild if reanalyzes else self._find_readable
+        found = await in_thread(lambda: find(path, now_ns))
         try:
             replay = await open_replay(found.path, target_of(found.manifest, path), found.at_ns)
         except EmptyError:
@@ -79,29 +79,28 @@ class Opener:
         return replay, found.sentence
 
     def _find_readable(self, path: Path, now_ns: int) -> _Readable:
-        other_fold: int | None = None
         try:
             with open_reader(path) as reader:
                 if _is_intact(reader):
-                    if not needs_rebuild(reader):
-                        manifest = read_manifest(reader)
-                        return _Readable(path, manifest, _start_ns(reader, manifest))
-                    other_fold = max(run.fold for run in reader.runs())
+                    manifest, remark = read_manifest(reader), version_remark(reader)
+                    found = _Readable(path, manifest, _start_ns(reader, manifest))
+                    return replace(found, sentence=remark) if remark == _LATER else replace(found, remark=remark)
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
-        return self._rebuild(path, now_ns, other_fold)
+        return replace(self._rebuild(path, now_ns), sentence=f"{path} is damaged. {_COPY}", remark="")
 
-    def _rebuild(self, path: Path, now_ns: int, other_fold: int | None) -> _Readable:
-        """`other_fold` is the latest version of the fold in an intact recording; None for a damaged one."""
+    def _rebuild(self, path: Path, now_ns: int) -> _Readable:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
         manifest = rebuild(path, target, Creator(program_version(), now_ns))
         with open_reader(target) as reader:
-            found = _Readable(target, manifest, _start_ns(reader, manifest))
-        if other_fold is not None:
-            return replace(found, sentence=_LATER) if other_fold > FOLD_VERSION else replace(found, remark=_EARLIER)
-        copy = "You see a temporary copy: save it as a recording to keep it and the notes that you add."
-        return replace(found, sentence=f"{path} is damaged. {copy}")
+            return _Readable(target, manifest, _start_ns(reader, manifest), remark=f"Judged again. {_COPY}")
+
+
+def version_remark(reader: JournalReader) -> str:
+    """Return what the user should know if another version has derived some of the events; otherwise ""."""
+    others = {run.fold for run in reader.runs()} - {FOLD_VERSION}
+    return "" if not others else _LATER if max(others) > FOLD_VERSION else _EARLIER
 
 
 def _start_ns(reader: JournalReader, manifest: Manifest) -> int | None:

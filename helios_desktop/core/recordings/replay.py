@@ -20,9 +20,15 @@ from helios_desktop.core.journal.search import event_after, event_before
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.state_at import EmptyError, ReplayPosition, can_continue, position_at
+from helios_desktop.core.recordings.state_at import (
+    EmptyError,
+    ReplayPosition,
+    ReplayStep,
+    can_continue,
+    position_at,
+    replay_steps,
+)
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 
@@ -50,7 +56,7 @@ class _Move:
     """
 
     at_ns: int
-    observations: list[tuple[int, Observation]]
+    observations: list[ReplayStep]
     position: ReplayPosition | None = None
 
 
@@ -234,7 +240,7 @@ class Replay:
 
     def _plan_move(self, seq: int, at_ns: int) -> _Move:
         if 0 <= seq - self._seq <= MAX_PER_FRAME and can_continue(self._reader, self._position, seq, at_ns):
-            observations = list(self._reader.observations(self._seq, seq))
+            observations = list(replay_steps(self._reader, self._position.run, self._seq, seq))
             if len(observations) == seq - self._seq:  # otherwise retention has deleted some
                 return _Move(at_ns, observations)
         return _Move(at_ns, [], position_at(self._reader, seq))
@@ -245,12 +251,12 @@ class Replay:
         if move.position is not None:
             self._position, self._seq, self._at_ns = move.position, move.position.seq, move.at_ns
             self.jumped()
-        for count, (seq, observation) in enumerate(move.observations, 1):
+        for count, (seq, observation, stored) in enumerate(move.observations, 1):
             if count % _PER_TURN == 0:
                 await asyncio.sleep(0)
             self._seq = seq
             self._at_ns = observation.received_ns
-            recorded = self._position.projection.apply(observation)
+            recorded = self._position.projection.apply(observation, stored)
             for listener in tuple(self._listeners):
                 listener(observation, recorded.events)
         self._at_ns = move.at_ns

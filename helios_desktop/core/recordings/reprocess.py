@@ -3,7 +3,7 @@
 A slice that begins in the middle of a run needs the state before it: from a checkpoint, or by folding the earlier part.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -20,7 +20,7 @@ from helios_desktop.core.journal.recorder import CHECKPOINT_EVERY
 from helios_desktop.core.journal.writer import Checkpoint, Item, Writer
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.live_recorder import checkpoint_of
-from helios_desktop.core.recordings.state_at import restore_checkpoint
+from helios_desktop.core.recordings.state_at import ReplayStep, replay_steps, restore_checkpoint
 
 _BATCH: Final = 1_000
 """The number of observations between two calls of a `Step`."""
@@ -54,15 +54,14 @@ def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> Sli
         if checkpoint.seq == before:
             return start
         projection, at = start.projection(), checkpoint.seq
-    for observation in _with_steps(reader, at, before, step):
-        projection.apply(observation)
+    _advance(projection, replay_steps(reader, run, at, before), step)
     return SliceStart(projection.state, projection.log.end, new_samples(projection.series, {}))
 
 
 def start_checkpoints(reader: JournalReader, time_slice: TimeSlice, step: Step) -> tuple[CheckpointRow, ...]:
     """Return the checkpoints that a copy of this slice needs: its start, and the next one with new samples."""
     run, before = time_slice.run, time_slice.first_seq - 1
-    checkpoint = reader.checkpoint(before, run.fold)
+    checkpoint = reader.checkpoint(before)
     if checkpoint is not None and checkpoint.run == run.id and checkpoint.seq == before:
         return (checkpoint,)
     start = slice_start(reader, time_slice, step)
@@ -72,24 +71,23 @@ def start_checkpoints(reader: JournalReader, time_slice: TimeSlice, step: Step) 
     if following is None:
         return (first,)
     projection = start.projection()
-    for observation in _with_steps(reader, before, following.seq, step):
-        projection.apply(observation)
+    _advance(projection, replay_steps(reader, run, before, following.seq), step)
     return first, replace(following, samples=new_samples(projection.series, {}))
 
 
 def _first_within(reader: JournalReader, time_slice: TimeSlice) -> CheckpointRow | None:
     (seq,) = reader.connection.execute(
-        "SELECT min(seq) FROM checkpoint WHERE run = ? AND seq >= ? AND seq <= ? AND fold = ?",
-        (time_slice.run.id, time_slice.first_seq, time_slice.last_seq, FOLD_VERSION),
+        "SELECT min(seq) FROM checkpoint WHERE run = ? AND seq >= ? AND seq <= ?",
+        (time_slice.run.id, time_slice.first_seq, time_slice.last_seq),
     ).fetchone()
-    return None if seq is None else reader.checkpoint(seq, FOLD_VERSION)
+    return None if seq is None else reader.checkpoint(seq)
 
 
-def _with_steps(reader: JournalReader, after: int, until: int, step: Step) -> Iterator[Observation]:
-    for count, (_seq, observation) in enumerate(reader.observations(after, until)):
+def _advance(projection: ClusterProjection, steps: Iterable[ReplayStep], step: Step) -> None:
+    for count, (_seq, observation, stored) in enumerate(steps):
         if count % _BATCH == 0:
             step(0)
-        yield observation
+        projection.apply(observation, stored)
 
 
 class RunWriter:
@@ -145,15 +143,13 @@ class RunWriter:
         return checkpoint
 
 
-def refold_slices(
-    writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], within: Within, step: Step
-) -> None:
-    """Write these slices, and the gaps and notes in the time range. `step` gets the number of observations."""
+def refold_slices(writer: Writer, reader: JournalReader, slices: Sequence[TimeSlice], step: Step) -> None:
+    """Write these slices, and all gaps and notes. `step` gets the number of observations."""
     for time_slice in slices:
         for part in split_at_holes(reader, time_slice):
             _write(writer, reader, part, step)
-    writer.write(gaps_within(reader, within))
-    writer.write([PutNote(note) for note in notes_within(reader, within)])
+    writer.write(gaps_within(reader, Within()))
+    writer.write([PutNote(note) for note in notes_within(reader, Within())])
 
 
 def _write(writer: Writer, reader: JournalReader, part: TimeSlice, step: Step) -> None:

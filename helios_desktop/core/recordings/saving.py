@@ -2,7 +2,7 @@
 
 A new recording gets its name only when it is complete. After an error, nothing is left of it.
 
-`rebuild` derives the events again, for example of a recording that another version made.
+`rebuild` derives the events again, for `--reanalyze` and for a damaged recording.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -13,7 +13,6 @@ from pathlib import Path
 
 from msgspec.structs import replace as replace_fields
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.history.series import SamplesError, longest_samples, split_samples
 from helios_desktop.core.journal.chunk import inflate
 from helios_desktop.core.journal.copying import (
@@ -259,11 +258,6 @@ def _without_known_samples(states: Sequence[CheckpointRow], until_ns: int, known
     return (first, *states[1:])
 
 
-def needs_rebuild(reader: JournalReader) -> bool:
-    """Return whether another version of the fold derived some of the events. Raises as `JournalReader` does."""
-    return any(run.fold != FOLD_VERSION for run in reader.runs())
-
-
 def rebuild(
     source: Path,
     target: Path,
@@ -272,18 +266,18 @@ def rebuild(
     progress: Callable[[float], None] = lambda _done: None,
     is_cancelled: Callable[[], bool] = lambda: False,
 ) -> Manifest:
-    """Make a new recording from the observations of `source`. Nothing may write to `source` meanwhile.
+    """Make a new recording from the observations of `source`.
 
     Raises `RecordingError`, also if an observation cannot be read, and `CancelledError`.
     """
     if target.exists() and target.samefile(source):
         raise RecordingError(f"{target} is the source recording. Choose another file name.")
     with open_reader(source) as reader, new_recording(target) as new:
-        with reading(source):
+        with reading(source), reader.snapshot():
             slices = time_slices(reader, Within())
             work = Progress(_size(slices), progress, is_cancelled)
             writer = Writer(new.connection)
-            refold_slices(writer, reader, slices, Within(), work.advance)
+            refold_slices(writer, reader, slices, work.advance)
             writer.describe(cluster_meta(reader.meta()))
         _detach_notes(new)
         return _finished(new, creator, work)

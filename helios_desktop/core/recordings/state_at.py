@@ -1,16 +1,17 @@
 """Returns the state of a cluster at any time of a recording, and the events that are related to an event.
 
 The state is that of the nearest checkpoint before that time, with the observations since then folded into it.
+In a run of another version, the events and incidents stay those that were recorded.
 """
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
-from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.history.event_log import (
     AROUND_NS,
@@ -21,10 +22,11 @@ from helios_desktop.core.cluster.history.event_log import (
     most_related,
 )
 from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series, with_leading_gap
-from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.cluster.projection import ClusterProjection, StoredEvents, blank_projection, fold_as_recorded
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import CheckpointRow, JournalReader, RunRow
 from helios_desktop.core.journal.search import Search
+from helios_desktop.core.model.observation import Observation
 
 SAMPLED_CHECKPOINTS: Final = 200
 """The checkpoints from which the graphs are restored: more than a day of a typical cluster."""
@@ -46,6 +48,16 @@ class ReplayPosition:
     run: RunRow
 
 
+ReplayStep = tuple[int, Observation, StoredEvents]
+
+
+def replay_steps(reader: JournalReader, run: RunRow, after: int, until: int) -> Iterator[ReplayStep]:
+    """Yield the observations of a run with numbers in (after, until], with their numbers, for `fold_as_recorded`."""
+    if run.fold != FOLD_VERSION:
+        return reader.observations_with_events(after, until)
+    return ((seq, observation, None) for seq, observation in reader.observations(after, until))
+
+
 def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
     """Return the position after observation `seq`, or after the first one if `seq` is before it.
 
@@ -62,8 +74,8 @@ def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
         state, row = restored
         projection = ClusterProjection(state, EventLog(start=row.next_event), _restore_series(reader, row))
         position = row.seq
-    for number, observation in reader.observations(position, max(seq, run.first_seq)):
-        projection.apply(observation)
+    for number, observation, stored in replay_steps(reader, run, position, max(seq, run.first_seq)):
+        projection.apply(observation, stored)
         position = number
     return ReplayPosition(projection, position, run)
 
@@ -93,8 +105,8 @@ def state_at(
         state, position = restored[0], restored[1].seq
     if known is not None and position <= known[1] <= seq:
         state, position = known
-    for _number, observation in reader.observations(position, seq):
-        state, _events = fold(state, observation)
+    for _number, observation, stored in replay_steps(reader, run, position, seq):
+        state, _events = fold_as_recorded(state, observation, stored)
     return state
 
 
@@ -128,17 +140,14 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
 def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
     """Return the last checkpoint of the run at or before `seq`; None if there is none that this version can read.
 
-    One of another version is used only if the observations before it are missing.
+    One in an unknown format gives the last reports, but no past.
     """
-    row = reader.checkpoint(seq, FOLD_VERSION)
-    if row is None or row.run != run.id:
-        row = reader.start_checkpoint(run, seq)
-    if row is None:
-        return None
-    try:
-        return (restore if row.fold == FOLD_VERSION else restore_foreign)(row.state), row
-    except CheckpointError:
-        return None  # the observations are still there
+    row = reader.checkpoint(seq)
+    if row is not None and row.run == run.id:
+        for read in (restore,) if row.fold == FOLD_VERSION else (restore, restore_foreign):
+            with suppress(CheckpointError):
+                return read(row.state), row
+    return None  # the observations are still there
 
 
 def _restore_series(reader: JournalReader, checkpoint: CheckpointRow) -> SeriesStore:

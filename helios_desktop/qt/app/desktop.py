@@ -6,7 +6,7 @@ import os
 import sys
 import tempfile
 import time
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -156,7 +156,7 @@ async def _show(start: StartOptions, host: WindowHost, restore: Callable[[], Cor
     window = host.window
     request = start.request
     if request.files:
-        await _replay(request.files, host)
+        await _replay(request, host)
     elif request.source.is_given:
         await _open(start, host)
     elif request.link:
@@ -187,7 +187,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
     window = host.window
     try:
         if request.files:
-            window.say(await host.show_recording(*request.files))
+            window.say(await host.show_recording(*request.files, reanalyzes=request.reanalyzes))
         elif request.source.is_demo:
             program.demo_options = request.demo
             host.show(await program.fleet.open_demo())
@@ -218,10 +218,10 @@ async def _leave_empty(_question: Question) -> str:
     return ""
 
 
-async def _replay(paths: Sequence[Path], host: WindowHost) -> None:
+async def _replay(request: OpenRequest, host: WindowHost) -> None:
     """Show the recording or the logs on the command line. Raises `StartError` if they cannot be opened."""
     try:
-        sentence = await host.show_recording(*paths)
+        sentence = await host.show_recording(*request.files, reanalyzes=request.reanalyzes)
     except RecordingError as error:
         raise StartError(str(error)) from None
     if sentence:

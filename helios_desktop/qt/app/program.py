@@ -50,9 +50,9 @@ class Program:
         self.scratch = scratch
         self._opener = Opener(scratch)
 
-    async def open_recording(self, path: Path) -> tuple[Replay, str]:
+    async def open_recording(self, path: Path, *, reanalyzes: bool = False) -> tuple[Replay, str]:
         """Open a recording like `Opener.open`. The caller closes the replay."""
-        return await self._opener.open(path, self.now_ns())
+        return await self._opener.open(path, self.now_ns(), reanalyzes=reanalyzes)
 
     def asking(self, config: ClusterConfig) -> ClusterConfig:
         """Return the configuration with the way in which this program asks the user."""

@@ -35,6 +35,7 @@ class OpenRequest(Struct, frozen=True):
     link: str = ""
     logs: tuple[Path, ...] = ()
     since_ns: int | None = None
+    reanalyzes: bool = False
 
     @property
     def files(self) -> tuple[Path, ...]:

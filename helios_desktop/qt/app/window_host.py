@@ -127,7 +127,7 @@ class WindowHost:
         except RecordingError as error:
             return str(error)
 
-    async def show_recording(self, *paths: Path) -> str:
+    async def show_recording(self, *paths: Path, reanalyzes: bool = False) -> str:
         """Show a recording, or logs. Return a message about missing parts, or "". Raises `RecordingError`."""
         window = self.window
         path = recording = only_recording(paths)
@@ -137,7 +137,7 @@ class WindowHost:
                 path = await ProgressDialog("Reading logs", window).run(read, lambda: window.is_closed)
             except CancelledError:
                 return ""
-        replay, sentence = await self._program.open_recording(path)
+        replay, sentence = await self._program.open_recording(path, reanalyzes=reanalyzes)
         if window.is_closed:
             await replay.close()
         else:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, NamedTuple
 
+from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.journal.notes import Note
@@ -14,7 +15,6 @@ from helios_desktop.core.model.formatting import TimeStyle, date_time_text
 from helios_desktop.core.model.health import MemberHealth
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
@@ -221,7 +221,7 @@ def incident_entries(
         yield PaletteEntry(
             f"incident.{incident.subject}.{incident.opened_ns}",
             # In the past tense, because its end may be missing from the recording. The panel says whether it lasts.
-            shorten(as_sentence(incident.title.past, *incident.nodes).removesuffix(".")),
+            shorten(incident_row(incident, incident.since_ns).what.removesuffix(".")),
             "Incidents",
             partial(show, incident),
             date_time_text(incident.since_ns, style, with_zone=True),

@@ -189,16 +189,13 @@ class IncidentModel(QAbstractItemModel):
 
     def _find_periods(self) -> None:
         listed, view = [*self._past.events, *self._listed], self._view
-        state, is_replay = view.state, view.is_replay
+        state, now_ns = view.state, view.now_ns
         if view.is_past_incident:
             # No time is shown, so only what the live cluster still has is said to last.
             live = None if opened_recording(view.source, view.live) else view.live
-            state, is_replay = ClusterState() if live is None else live.state, False
+            state, now_ns = ClusterState() if live is None else live.state, self._today_ns
         known = {entry.key: entry for entry in self._periods}
-        rows = incident_entries(
-            listed, self._past.ends_ns, state, known, replayed_ns=view.now_ns if is_replay else None
-        )
-        incidents = list(rows)
+        incidents = list(incident_entries(listed, self._past.final_rows, state, known, now_ns))
         spans = ((span.since_ns, span.until_ns) for span in view.state.blind_spans)
         blind = [span for span in spans if not any(explains_gap(entry, *span) for entry in incidents)]
         self.total = len(incidents)

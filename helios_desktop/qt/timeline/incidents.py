@@ -5,8 +5,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
+from helios_desktop.core.cluster.incidents.rows import (
+    IncidentRow,
+    can_affect_writes,
+    incident_rows,
+    open_rows,
+)
 from helios_desktop.core.cluster.rules.catalog import RULES
-from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
+from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
@@ -15,10 +21,11 @@ from helios_desktop.core.model.event_filter import EventFilter, PatternError, Te
 from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
 from helios_desktop.core.model.formatting import count_text, length_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES, incident_rows
-from helios_desktop.core.model.sentences import as_sentence, names_text
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
+from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
+from helios_desktop.core.recordings.recorded_incidents import read_final_rows
 from helios_desktop.qt.timeline.changes import ChangeIndex, ChangeKind, Periods, read_changes
 from helios_desktop.qt.wording.change_text import (
     ChangeLine,
@@ -48,10 +55,10 @@ _SYMBOLS: Final = {"snapshot": "database", "leader_change": "star", "node_unreac
 
 @dataclass(frozen=True)
 class JournalHistory:
-    """Data from the journal: events with their numbers, when recording stopped, and periods without a recording."""
+    """Data from the journal: events with their numbers, incidents that ended with their run, and gaps."""
 
     events: Sequence[tuple[int, Event]] = ()
-    ends_ns: Sequence[int] = ()
+    final_rows: Sequence[IncidentRow] = ()
     started_ns: int | None = None
     gaps: Sequence[tuple[int, int]] = ()
     changes: ChangeIndex = field(default_factory=ChangeIndex)
@@ -79,8 +86,7 @@ class Entry:
     incident: Incident | None = None
     nodes: frozenset[str] = frozenset()
     is_lasting: bool = False
-    is_at_least: bool = False  # its beginning or its end is unknown
-    has_duration: bool = True
+    row: IncidentRow | None = None
     span_ns: tuple[int, int] | None = None
     repeats: Sequence[int] = ()
     earlier: int = 0
@@ -101,80 +107,61 @@ def read_history(reader: JournalReader, before: int) -> JournalHistory:
     numbers = Search(reader, LISTED).older(before, _MAX_LISTED).numbers.tolist()
     events = [(number, event) for number in numbers if (event := reader.event(number)) is not None]
     runs = reader.runs()
-    ends_ns = [run.ended_ns for run in runs if run.ended_ns is not None]
-    last_ns = reader.extent().last_ns
     gaps = [(gap.since_ns, gap.until_ns) for gap in reader.gaps()]
     gaps += [(run.ended_ns, later.started_ns) for run, later in itertools.pairwise(runs) if run.ended_ns is not None]
-    ends_ns += [] if last_ns is None else [last_ns]
-    return JournalHistory(events, ends_ns, runs[0].started_ns if runs else None, gaps, read_changes(reader, before))
+    final = read_final_rows(reader, (event for _number, event in events))
+    return JournalHistory(events, final, runs[0].started_ns if runs else None, gaps, read_changes(reader, before))
 
 
 def incident_entries(
     listed: Iterable[tuple[int, Event]],
-    ends_ns: Iterable[int],
+    final_rows: Sequence[IncidentRow],
     state: ClusterState,
     known: Mapping[tuple[str, object], Entry],
-    *,
-    replayed_ns: int | None,
+    now_ns: int,
 ) -> Iterable[Entry]:
-    """Return the rows of incidents. Those of the `known` rows that are over and have not changed are used again.
-
-    replayed_ns: the time that a replay shows; None if `state` is the present one
-    """
-    lasting = {incident.key: incident for incident in state.open_incidents}
-    numbers = {id(event): number for number, event in listed}
-    rows = incident_rows([event for _number, event in listed], ends_ns)
-    for row in rows:
-        incident = row.incident
-        if replayed_ns is not None:
-            is_lasting = row.begun.at_ns <= replayed_ns < (incident.until_ns or _NO_END)
-        else:
-            is_lasting = incident.until_ns is None and incident.key in lasting
-        before = known.get(("incident", incident.key))
-        if (
-            before is not None
-            and before.event is row.event
-            and not (is_lasting or before.is_lasting or before.is_at_least)
-        ):
+    """Return the rows of incidents. Those of the `known` rows that are over and have not changed are used again."""
+    later = {row.incident.key: [row] for row in (*final_rows, *open_rows(state, now_ns))}
+    events: dict[tuple[str, int], tuple[int, Event]] = {}  # the number of the first event, and the last event
+    for number, event in listed:
+        if isinstance(event.body, Incident):
+            events[event.body.key] = events.get(event.body.key, (number,))[0], event
+    for key, (number, event) in events.items():
+        before = known.get(("incident", key))
+        if before is not None and before.event is event and not (key in later or before.is_lasting):
             yield before
             continue
-        if is_lasting:
-            # The state knows more than the event with which it began, such as the new leader.
-            incident = lasting.get(incident.key, incident)
-            writes = state.health.writes_text
-        else:
-            # If recording stopped before its end, it lasted at least until then.
-            incident = incident.cut_off(row.last_ns)
-            writes = incident.writes_text
-        strong, outage = sentence_of_incident(incident)
+        (row,) = incident_rows([event], later.get(key, ()))
+        incident, writes = row.incident, row.writes
+        if row.is_open and row.what == row.sentence:  # no outage is over, so the present says more
+            writes = state.health.writes_text if can_affect_writes(incident) else ""
         # A condition, such as a certificate that expires, lasts for days and causes none of the changes meanwhile.
         rule = RULES.get(incident.cause)
         is_condition = rule is not None and rule.incident_topic != HEALTH
+        until_ns = None if row.is_open else row.at_ns + row.duration_ns
         # A restart is only noticed with the next uptime, which can be as late as the event that ends the incident.
-        end_ns = _NO_END if is_lasting else max(incident.until_ns or 0, row.event.at_ns)
+        end_ns = _NO_END if until_ns is None else max(until_ns, row.last_ns)
         yield Entry(
-            ("incident", incident.key),
-            row.incident.since_ns,
-            incident.until_ns,
-            *_took_over(strong, incident) or (strong, outage or (writes if _can_affect_writes(incident) else "")),
+            ("incident", key),
+            row.at_ns,
+            until_ns,
+            *_took_over(row.what, incident) or (row.what, writes),
             symbol=incident_symbol(incident),
             severity=row.severity,
-            number=numbers[id(row.begun)],
-            event=row.event,
-            incident=incident if is_lasting else row.incident,
+            number=number,
+            event=event,
+            incident=incident,
             nodes=frozenset(node for node in (*incident.nodes, incident.new_leader) if node),
-            is_lasting=is_lasting,
-            is_at_least=not is_lasting
-            and (row.incident.over_ns is None or (incident.is_logged and not incident.is_begin_seen)),
-            has_duration=(is_lasting and not incident.is_countdown) or incident.title.has_duration,
-            span_ns=None if is_condition else (incident.since_ns - _SLACK_NS, end_ns),
+            is_lasting=row.is_open,
+            row=row,
+            span_ns=None if is_condition else (row.at_ns - _SLACK_NS, end_ns),
         )
 
 
 def _took_over(sentence: str, incident: Incident) -> tuple[str, str] | None:
     """Return `…; node2 took over` and `after 0.9 to 1.3 s.`, if the election was all that stopped writes."""
     outage = incident.outage
-    if outage is None or incident.new_leader in (None, *incident.nodes) or len(incident.outages) > 1:
+    if outage is None or not sentence.endswith(" took over.") or incident.outage_count > 1:
         return None
     is_short = 0 < outage.shortest_ns <= (outage.longest_ns or 0) <= _LONGEST_ELECTION_NS
     is_election = outage.is_leaderless and outage.is_proved and is_short
@@ -182,21 +169,12 @@ def _took_over(sentence: str, incident: Incident) -> tuple[str, str] | None:
     return (sentence.removesuffix("."), when) if is_election else None
 
 
-def _can_affect_writes(incident: Incident) -> bool:
-    """Return whether a sentence about writes adds something to that of the incident."""
-    return incident.cause in RULES and RULES[incident.cause].scope is Scope.CAUSE
-
-
-def sentence_of_incident(incident: Incident) -> tuple[str, str]:
-    """Return what happened, and how long writes were stopped by it if that is a clause of its own."""
-    what, outage = incident.clauses(incident.title.present if incident.over_ns is None else incident.title.past)
-    return as_sentence(what, *incident.nodes), outage and as_sentence(outage)
-
-
 def explains_gap(entry: Entry, since_ns: int, until_ns: int | None) -> bool:
     """Return whether the row says that no member ran in this time, so that there could be no data."""
     incident, span_ns = entry.incident, entry.span_ns
-    if incident is None or span_ns is None or incident.cause != "stopped" or incident.main.is_probable:
+    if incident is None or span_ns is None:
+        return False
+    if not any(fault.cause == "stopped" and not fault.is_probable for fault in incident.faults):
         return False
     is_within = span_ns[0] <= since_ns and (until_ns or _NO_END) <= span_ns[1]
     return is_within and incident.votes is not None and not incident.votes.left
@@ -322,11 +300,7 @@ def line_count_text(entry: Entry) -> str:
 
 def entry_duration_text(entry: Entry, now_ns: int) -> str:
     """Return how long the entry lasted, or lasts until now; "" for something without a duration."""
-    until_ns = now_ns if entry.until_ns is None or (entry.is_lasting and entry.until_ns > now_ns) else entry.until_ns
-    back_ns = entry.incident.back_ns if entry.is_lasting and entry.incident is not None else None
-    if back_ns is not None:
-        until_ns = min(until_ns, back_ns)  # or it would count on, and jump back when it is resolved
-    if until_ns <= entry.since_ns or not entry.has_duration:
-        return ""
-    text = length_text(entry.since_ns, until_ns)
-    return f"> {text}" if entry.is_at_least else f"≈ {text}" if back_ns else text  # its end can still be corrected
+    if entry.row is not None:
+        return entry.row.duration
+    until_ns = now_ns if entry.until_ns is None else entry.until_ns
+    return length_text(entry.since_ns, until_ns) if until_ns > entry.since_ns else ""

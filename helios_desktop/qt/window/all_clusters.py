@@ -8,11 +8,11 @@ from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
 from PySide6.QtWidgets import QAbstractButton, QWidget
 
 from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import (
     clock_style,
-    length_text,
     rate_text,
     row_time_text,
     split_unit,
@@ -20,7 +20,6 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
@@ -198,6 +197,14 @@ class ClusterIncident(NamedTuple):
     number: int
     incident: Incident
 
+    @property
+    def row(self) -> IncidentRow:
+        """The row of the incident at present."""
+        monitor, incident = self.opened.monitor, self.incident
+        if monitor is not None and any(other.key == incident.key for other in monitor.state.open_incidents):
+            return incident_row(incident, monitor.now_ns(), is_open=True)
+        return incident_row(incident, incident.active_ns)
+
 
 class IncidentButton(RowButton):
     """A row with the time, cluster, description and duration of an incident."""
@@ -206,8 +213,8 @@ class IncidentButton(RowButton):
         super().__init__(_INCIDENT_PX)
         self._view = view
         self._listed = listed
-        self.setText(listed.opened.names.shorten(listed.incident.sentence))
-        show_tip(self, listed.incident.sentence)
+        self.setText(listed.opened.names.shorten(listed.row.sentence))
+        show_tip(self, listed.row.sentence)
         self.setAccessibleName(f"{listed.opened.shown_config.name}: {self.text()}")
         self.setParent(parent)
 
@@ -221,17 +228,14 @@ class IncidentButton(RowButton):
         width, height = enlarge(painter, self, MARGIN)
         middle = height / 2
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
-        until_ns = incident.over_ns or now_ns
-        is_over = incident.until_ns is not None
+        row = self._listed.row
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
         draw_text(painter, QPointF(MARGIN, middle), when, theme.text_secondary)
         symbol = incident_symbol(incident)
-        colour = theme.text_tertiary if is_over else lasting_colour(symbol, theme)
+        colour = lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary
         draw_symbol(painter, symbol, QPointF(152, middle), colour)
         draw_text(painter, QPointF(168, middle), opened.shown_config.name, theme.text_secondary, width=88)
-        is_timed = incident.title.has_duration or not (is_over or incident.is_countdown)
-        duration = "" if until_ns - incident.since_ns < NS or not is_timed else length_text(incident.since_ns, until_ns)
-        right = draw_text_before(painter, QPointF(width - MARGIN, middle), duration, theme.text_secondary)
+        right = draw_text_before(painter, QPointF(width - MARGIN, middle), row.duration, theme.text_secondary)
         draw_text(painter, QPointF(264, middle), self.text(), theme.text, weight=MEDIUM, width=right - 280)
         draw_focus(painter, self, theme)
 

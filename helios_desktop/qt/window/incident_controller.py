@@ -183,7 +183,7 @@ class IncidentController:
 
     def _focus_of(self, story: IncidentStory) -> IncidentFocus:
         range_ns, replay = story.range_ns if self._is_past else None, self._replays.replay
-        if range_ns is not None and replay is not None and story.incident.is_logged:
+        if range_ns is not None and replay is not None and not self._view.has_graphs:
             # Nothing can follow the end of the logs, so the room is used for the time before.
             excess_ns = max(0, range_ns[1] - max(replay.last_ns, story.span_ns[1]) - NS)
             range_ns = range_ns[0] - excess_ns, range_ns[1] - excess_ns
@@ -205,4 +205,4 @@ class IncidentController:
 
 
 def _since(incident: Incident) -> EventFilter:
-    return EventFilter(types=INCIDENT_TYPES, since_ns=incident.since_ns)
+    return EventFilter(types=INCIDENT_TYPES, since_ns=incident.opened_ns)

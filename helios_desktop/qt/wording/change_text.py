@@ -132,7 +132,9 @@ def incident_lines(
             if at_ns - incident.since_ns <= _SAME_TIME_NS:
                 # It is only concluded after some seconds, often after the election that it caused.
                 at_ns = min(at_ns, incident.since_ns)
-                subject += ", the leader," if incident.main.was_leader and incident.nodes == (subject,) else ""
+                subject += (
+                    ", the leader," if incident.faults[0].was_leader and incident.faults[0].node == subject else ""
+                )
         text = change_line(number, event, subject).text
         if isinstance(event.body, NodeRestarted):  # only the next report of its uptime shows that
             text = f"{subject} restarted"

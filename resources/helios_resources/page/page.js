@@ -255,13 +255,12 @@ function step({ what, why, command, link }) {
   return item;
 }
 
-function incident({ subject, since, is_open: isOpen, text }, steps = []) {
+function incident({ id: key, since, is_open: isOpen, text }, steps = []) {
   const item = element("li", "", isOpen ? "open" : "");
   const time = element("time", new Date(since).toLocaleString([], TIME));
   time.dateTime = since;
   item.append(time, element("p", text), element("span", "", "lasted"));
   if (steps.length) {
-    const key = `${since} ${subject}`;
     const advice = element("details", "");
     const summary = element("summary", "What to do");
     advice.open = expanded.get(key) ?? isOpen;

@@ -7,6 +7,10 @@ from typing import Final
 
 from prometheus_client.core import GaugeMetricFamily, Metric
 
+from helios_desktop.core.alerts.urgency import find_urgency
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.incident import Incident
 from helios_gateway.readiness import Check, ClusterReadiness
 
 DESCRIPTIONS: Final = {
@@ -20,7 +24,7 @@ DESCRIPTIONS: Final = {
     "helios_cluster_has_leader": "1 if the cluster has a leader",
     "helios_cluster_term": "The term of the leader",
     "helios_cluster_failure_tolerance": "How many more members can fail before writes stop",
-    "helios_cluster_open_incidents": "Open incidents, by cause and severity",
+    "helios_cluster_open_incidents": "Open incidents, by the cause and severity of each fault that lasts",
     "helios_member_role": "1 for the current role of the member",
     "helios_member_reachability": "1 for the current reachability of the member, according to its peers",
 }
@@ -51,13 +55,23 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
     yield "helios_cluster_has_leader", {}, health.has_leader
     yield "helios_cluster_term", {}, health.term
     yield "helios_cluster_failure_tolerance", {}, health.tolerance
-    for (cause, severity), count in Counter(
-        (incident.cause, incident.severity) for incident in readiness.incidents
-    ).items():
+    lasting = Counter(labels for incident in readiness.incidents for labels in _lasting_causes(incident).items())
+    for (cause, severity), count in lasting.items():
         yield "helios_cluster_open_incidents", {"cause": cause, "severity": severity.name.lower()}, count
     for member in health.members.values():
         yield from _state_set("helios_member_role", member.role, member=member.id)
         yield from _state_set("helios_member_reachability", member.reachability, member=member.id)
+
+
+def _lasting_causes(incident: Incident) -> dict[str, Severity]:
+    """Leave out what is over, or the calm time would turn each hiccup into an alert. Brief slowness is a notice."""
+    urgency = find_urgency(incident, incident.active_ns).severity
+    slow = {name for name, rule in RULES.items() if rule.is_slowness}
+    return {
+        fault.cause: min(fault.severity, urgency) if fault.cause in slow else fault.severity
+        for fault in sorted(incident.faults, key=lambda fault: fault.severity)
+        if fault.until_ns is None
+    }
 
 
 def _state_set(name: str, present: StrEnum, **labels: str) -> Iterator[_Sample]:

@@ -9,8 +9,6 @@ from helios_desktop.core.alerts.channels import DeliveryError, send_heartbeat
 
 PERIOD_S: Final = 60
 RETRY_S: Final = 10
-STEADY_S: Final = 30
-"""After a problem, the gateway must be ready for this long. Otherwise one that is mostly blind would seem alive."""
 
 _log = logging.getLogger(__name__)
 
@@ -18,11 +16,14 @@ _log = logging.getLogger(__name__)
 async def send_heartbeats(
     url: Callable[[], str], is_ready: Callable[[], bool], sleep: Callable[[float], Awaitable[object]] = asyncio.sleep
 ) -> None:
-    """Send a heartbeat as soon as the gateway is ready and has a URL, and then periodically. Runs until cancelled."""
-    wait_s, failure, has_sent = 0, "", False
+    """Send a heartbeat after each whole period in which the gateway was ready and had a URL. Runs until cancelled.
+
+    There is none at the start, or a gateway in a crash loop would seem alive.
+    """
+    wait_s, failure = PERIOD_S, ""
     while True:
         if not (url() and is_ready()):
-            wait_s = 1 + STEADY_S * has_sent
+            wait_s = 1 + PERIOD_S
         elif wait_s <= 0:
             try:
                 await send_heartbeat(url())
@@ -31,6 +32,6 @@ async def send_heartbeats(
                     _log.warning("the heartbeat was not delivered, and is retried: %s %s", error, error.advice)
                 wait_s, failure = RETRY_S, str(error)
             else:
-                wait_s, failure, has_sent = PERIOD_S, "", True
+                wait_s, failure = PERIOD_S, ""
         await sleep(1)
         wait_s -= 1

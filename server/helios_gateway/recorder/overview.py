@@ -10,12 +10,12 @@ from typing import Any, Final
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.incidents import advice
-from helios_desktop.core.cluster.incidents.grouping import open_incident_events
+from helios_desktop.core.cluster.incidents.rows import END_UNKNOWN, IncidentRow, incident_rows, open_rows
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import age_text, time_text
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES, IncidentRow, incident_rows
+from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
@@ -52,7 +52,7 @@ class Overview:
 
     def add(self, events: Iterable[Event]) -> None:
         """Apply the events that are about incidents, as they are recorded."""
-        if rows := incident_rows(events, ()):
+        if rows := incident_rows(events):
             self._merge(rows)
 
     async def close(self) -> None:
@@ -69,7 +69,7 @@ class Overview:
             self.unread, self._is_reading = None, True
         health = assess(state, now_ns)
         members = sorted(health.members.values(), key=lambda member: (not member.is_lost, member.id))
-        lasting = {row.incident.key: row for row in incident_rows(open_incident_events(state), [now_ns])}
+        lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
         current = _latest_first(lasting.values())[:MAX_INCIDENTS]
         past = [row for key, row in self._rows.items() if key not in lasting][: MAX_INCIDENTS - len(current)]
         since_ns = health.since_ns
@@ -93,8 +93,8 @@ class Overview:
                 }
                 for member in members
             ],
-            "incidents": [_describe_incident(row, is_open=row.incident.key in lasting) for row in current + past],
-            "advice": [*(_steps(row, state, is_open=True) for row in current), *self._advise(past, state)],
+            "incidents": [_describe_incident(row) for row in current + past],
+            "advice": [*(_steps(row, state) for row in current), *self._advise(past, state)],
             "is_reading": self._is_reading,
         }
 
@@ -103,8 +103,8 @@ class Overview:
         try:
             rows = await in_thread(partial(read_incident_rows, journal, wanted, _MAX_EVENTS, is_latest=True))
             # The latest events may not be written yet.
-            known = {key: row.event.at_ns for key, row in self._rows.items()}
-            self._merge(row for row in rows if row.event.at_ns > known.get(row.incident.key, -1))
+            known = {key: row.last_ns for key, row in self._rows.items()}
+            self._merge(row for row in rows if row.last_ns > known.get(row.incident.key, -1))
         finally:
             self._is_reading = False
 
@@ -120,7 +120,7 @@ class Overview:
             self._past_steps, self._past_steps_basis = {}, basis
         for row in past:
             if row.incident.key not in self._past_steps:
-                self._past_steps[row.incident.key] = _steps(row, state, is_open=False)
+                self._past_steps[row.incident.key] = _steps(row, state)
         return [self._past_steps[row.incident.key] for row in past]
 
 
@@ -128,28 +128,22 @@ def _latest_first(rows: Iterable[IncidentRow]) -> list[IncidentRow]:
     return sorted(rows, key=lambda row: -row.incident.since_ns)
 
 
-def _describe_incident(row: IncidentRow, *, is_open: bool) -> dict[str, Any]:
+def _describe_incident(row: IncidentRow) -> dict[str, Any]:
     incident = row.incident
-    lasted = age_text(row.duration_ns) if is_open or incident.over_ns else "end unknown"
     return {
-        "subject": incident.subject,
+        "id": incident.record()["id"],
         "since": timestamp_or_none(incident.since_ns),
         "until": timestamp_or_none(incident.until_ns),
-        "is_open": is_open,
-        "lasted": "" if is_open and incident.is_countdown else lasted,
+        "is_open": row.is_open,
+        "lasted": END_UNKNOWN if row.state == END_UNKNOWN else row.duration,
         "severity": row.severity.name.lower(),
-        "text": incident.sentence if is_open or incident.over_ns else _in_the_past(row),
+        "text": row.sentence,
     }
 
 
-def _in_the_past(row: IncidentRow) -> str:
-    """Return the sentence of an incident whose end was not recorded. It does not last any more."""
-    return row.incident.cut_off(row.last_ns).sentence
-
-
-def _steps(row: IncidentRow, state: ClusterState, *, is_open: bool) -> _Steps:
+def _steps(row: IncidentRow, state: ClusterState) -> _Steps:
     incident = row.incident
-    over_ns = incident.over_ns or (None if is_open else row.last_ns)
+    over_ns = incident.over_ns or (None if row.is_open else row.last_ns)
     steps = [
         *(advice.quorum_steps(state) if over_ns is None and incident.outage else ()),
         *advice.steps(incident, state, lambda at_ns: time_text(at_ns, UTC, with_zone=True), over_ns),

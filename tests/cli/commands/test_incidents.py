@@ -3,6 +3,8 @@
 import asyncio
 import io
 import json
+import sqlite3
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
@@ -10,6 +12,7 @@ import pytest
 
 from helios_desktop.cli.commands.incidents import IncidentsOptions, incidents_of_recording, print_incidents
 from helios_desktop.cli.exit_codes import ExitCode
+from helios_desktop.cli.file_arguments import judged_recording
 from helios_desktop.cli.time_options import AFTER_LOGS_S, TimeRange
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.recordings.saving import Creator, save
@@ -42,9 +45,7 @@ def observations() -> list[Observation]:
 
 async def show(path: Path, **options: Any) -> list[str]:
     out = io.StringIO()
-    code = await incidents_of_recording(
-        path, IncidentsOptions(**options), now_ns=0, out=out, err=io.StringIO(), colour=False
-    )
+    code = await incidents_of_recording(path, IncidentsOptions(**options), out=out, err=io.StringIO(), colour=False)
     assert code == ExitCode.SUCCESS
     return out.getvalue().splitlines()
 
@@ -55,7 +56,7 @@ async def test_recording_has_one_line_per_incident(observations: list[Observatio
     first, second = await show(path)
     assert " ! node2 was " in first
     assert " for 2" in first
-    assert " ! node3 is stopped; not resolved after 20.0 s" in second
+    assert " ! node3 was stopped; not resolved after 20.0 s" in second
 
 
 async def test_json_has_cause_times_and_duration(observations: list[Observation], tmp_path: Path) -> None:
@@ -73,7 +74,7 @@ async def test_recording_without_incidents_says_what_was_checked(tmp_path: Path)
     scene = three_live()
     run(scene, 20)
     write_journal(path, scene.observations)
-    await incidents_of_recording(path, IncidentsOptions(), now_ns=0, out=out, err=err, colour=False)
+    await incidents_of_recording(path, IncidentsOptions(), out=out, err=err, colour=False)
     first, second = err.getvalue().splitlines()
     assert out.getvalue() == ""
     assert first.startswith("helios-desktop: no incidents in ")
@@ -99,8 +100,44 @@ async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
     assert await show(part) == await show(whole, bounds=TimeRange(since=BeforeEnd(5 * NS)))
 
 
+async def test_incident_whose_trouble_was_over_ends_with_the_recording(tmp_path: Path) -> None:
+    scene = three_live()
+    run(scene, 20)
+    run(scene, 20, "node2")
+    run(scene, 15)
+    assert scene.state.open_incidents
+    write_journal(tmp_path / "a.helios", scene.observations)
+    (record,) = map(json.loads, await show(tmp_path / "a.helios", as_json=True))
+    assert record["until"] == record["faults"][0]["until"] is not None
+
+
+async def test_time_without_reports_does_not_lengthen_an_incident(tmp_path: Path) -> None:
+    scene = three_live()
+    run(scene, 20)
+    run(scene, 20, "node2")
+    for _second in range(200):
+        scene.wait(1)
+    write_journal(tmp_path / "a.helios", scene.observations)
+    (record,) = map(json.loads, await show(tmp_path / "a.helios", as_json=True))
+    assert record["until"] is None
+    assert 20 <= record["duration_s"] < 60
+
+
+async def test_reanalyze_needs_only_the_observations(observations: list[Observation], tmp_path: Path) -> None:
+    path = tmp_path / "a.helios"
+    write_journal(path, observations)
+    expected = await show(path)
+    with closing(sqlite3.connect(path)) as connection:
+        connection.executescript("DELETE FROM event; DELETE FROM checkpoint; UPDATE run SET fold = fold - 1")
+    async with judged_recording(path, reanalyzes=True) as copy:
+        assert await show(copy) == expected
+    async with judged_recording(path, reanalyzes=False) as same:
+        assert await show(same) == []
+
+
+@pytest.mark.parametrize("is_killed", [False, True])
 async def test_incident_lasts_at_most_until_the_recording_stopped(
-    observations: list[Observation], tmp_path: Path
+    observations: list[Observation], tmp_path: Path, is_killed: bool
 ) -> None:
     path = tmp_path / "a.helios"
     later = three_live()
@@ -108,7 +145,10 @@ async def test_incident_lasts_at_most_until_the_recording_stopped(
     later.observations.clear()
     run(later, 20)
     write_journal(path, observations, later.observations)
-    assert all(json.loads(line)["duration_s"] <= 30 for line in await show(path, as_json=True))
+    if is_killed:
+        with closing(sqlite3.connect(path)) as connection:
+            connection.executescript("UPDATE run SET ended_ns = NULL; DELETE FROM checkpoint")
+    assert [15 <= json.loads(line)["duration_s"] <= 30 for line in await show(path, as_json=True)] == [True, True]
 
 
 async def test_live_cluster_has_a_line_at_the_begin_and_end_of_an_incident(

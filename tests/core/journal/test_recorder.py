@@ -74,7 +74,7 @@ async def test_recorded_observations_are_read_in_order(tmp_path: Path) -> None:
         assert (run.started_ns, run.first_seq, run.first_event) == (START_NS, 1, START_NS // 1_000)
         assert run.ended_ns is not None
         assert reader.meta()["cluster"] == "Test"
-        kept = reader.checkpoint(10**9, 1)
+        kept = reader.checkpoint(10**9)
         assert kept is not None
         assert kept.state.startswith(f"state after {kept.seq}".encode())
         assert kept.seq >= 2 * CHECKPOINT_EVERY
@@ -163,7 +163,7 @@ async def test_dropped_observations_become_a_gap_followed_by_a_checkpoint(tmp_pa
         (gap,) = reader.gaps()
         assert (gap.lost, gap.reason) == (lost, "disk full")
         assert (gap.since_ns, gap.until_ns) == (seen[kept].received_ns, seen[-3].received_ns)
-        state = reader.checkpoint(kept + 1, 1)
+        state = reader.checkpoint(kept + 1)
         assert state is not None
         assert state.seq == kept + 1
 
@@ -344,7 +344,7 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path
     with JournalReader(path) as reader:
         (run,) = reader.runs()
         assert (run.started_ns, run.first_event) == (later[0].received_ns, START_NS // 1_000 + 10)
-        assert reader.checkpoint(11, 1) is not None
+        assert reader.checkpoint(11) is not None
 
 
 async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: Path) -> None:

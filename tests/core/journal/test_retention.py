@@ -207,7 +207,7 @@ def test_segment_is_deleted_when_its_end_is_too_old(journal: JournalWithLimits) 
     with JournalReader(journal.path) as reader:
         assert reader.extent().events == len(journal.seqs())
         assert reader.first_event() == 2 * SEGMENT + 1
-        kept = reader.checkpoint(2 * SEGMENT, 1)
+        kept = reader.checkpoint(2 * SEGMENT)
         assert kept is not None
         assert kept.seq == 2 * SEGMENT  # every later time can be reached from it
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.recordings.example import write_example
-from helios_desktop.core.recordings.saving import needs_rebuild
+from helios_desktop.core.recordings.opening import version_remark
 
 
 def test_the_example_is_a_slow_disk_that_is_over(tmp_path: Path) -> None:
@@ -12,4 +12,4 @@ def test_the_example_is_a_slow_disk_that_is_over(tmp_path: Path) -> None:
     assert (incident.cause, incident.main.is_probable) == ("slow_disk", False)
     assert incident.until_ns is not None
     with opened(tmp_path / "example.helios") as reader:
-        assert not needs_rebuild(reader)
+        assert not version_remark(reader)

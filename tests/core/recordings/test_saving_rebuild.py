@@ -12,7 +12,8 @@ from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import add_note
-from helios_desktop.core.recordings.saving import needs_rebuild, rebuild, save
+from helios_desktop.core.recordings.opening import version_remark
+from helios_desktop.core.recordings.saving import rebuild, save
 from tests.core.journal.life import CREATOR, NS, kept_in, life, record
 
 FIRST_LIFE: Final = list(life(1, 400))
@@ -48,10 +49,10 @@ def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path,
         connection.execute("UPDATE checkpoint SET fold = ?, state = x'00'", (FOLD_VERSION - 1,))
         connection.execute("DELETE FROM event")
     with JournalReader(older) as reader:
-        assert needs_rebuild(reader)
+        assert version_remark(reader)
     rebuild(older, target, CREATOR)
     with JournalReader(target) as reader:
-        assert not needs_rebuild(reader)
+        assert not version_remark(reader)
     assert kept_in(target) == kept_in(whole)
 
 

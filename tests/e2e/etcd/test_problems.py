@@ -58,8 +58,9 @@ async def monitored(*clusters: Cluster, files: Tls | None = None) -> AsyncIterat
 
 
 def causes(incidents: list[Incident]) -> list[tuple[str, bool]]:
-    """Return the causes of incidents, and whether they are over."""
-    return [(one.cause, one.until_ns is not None) for one in incidents if one.cause not in OF_BUSY_MACHINE]
+    """Return the causes of faults, and whether they are over."""
+    faults = (fault for incident in incidents for fault in incident.faults)
+    return [(fault.cause, fault.until_ns is not None) for fault in faults if fault.cause not in OF_BUSY_MACHINE]
 
 
 def reporting(monitor: Monitor) -> list[str]:

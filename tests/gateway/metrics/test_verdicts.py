@@ -7,11 +7,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, Final
 
+import msgspec
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability, Writes
+from helios_desktop.core.model.incident import Fault
 from helios_desktop.core.model.report import Role
 from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.metrics.prometheus import Exposition
@@ -79,6 +81,13 @@ def test_verdicts_are_exported() -> None:
     }
     assert found["helios_cluster_failure_tolerance"] == found["helios_cluster_health healthy"] == 0
     assert not [name for name in found if name.startswith("helios_member_role b")]
+
+
+def test_each_fault_that_lasts_is_exported_and_brief_slowness_is_a_notice() -> None:
+    more = Fault(cause="frozen", node="a", since_ns=1, until_ns=2), Fault(cause="slow_disk", node="c", since_ns=1)
+    incident = msgspec.structs.replace(STOPPED, faults=(*STOPPED.faults, *more))
+    found = [name.split()[1:] for name in values(replace(DEGRADED, incidents=(incident,))) if "incidents" in name]
+    assert found == [["stopped", "warning"], ["slow_disk", "notice"]]
 
 
 @pytest.mark.parametrize(

@@ -37,15 +37,20 @@ async def seconds_with_heartbeat(switch: Chat, is_ready: Callable[[int], bool], 
 
 
 async def test_heartbeat_is_sent_only_while_ready_and_not_for_a_moment_between_problems(switch: Chat) -> None:
-    seconds = await seconds_with_heartbeat(switch, lambda now: 5 <= now < 70 or 75 <= now < 100 or now >= 200, 300)
-    assert seconds == [5, 65, 230, 290]
+    seconds = await seconds_with_heartbeat(switch, lambda now: 5 <= now < 70 or 75 <= now < 100 or now >= 200, 330)
+    assert seconds == [65, 260, 320]
+
+
+async def test_recorder_in_a_crash_loop_sends_no_heartbeat(switch: Chat) -> None:
+    for life_s in (2, 20, 55):
+        assert not await seconds_with_heartbeat(switch, lambda _now: True, life_s)
 
 
 async def test_failed_heartbeat_is_retried_and_logged_once_without_its_url(
     switch: Chat, caplog: pytest.LogCaptureFixture
 ) -> None:
     switch.responses.extend(web.Response(status=503) for _ in range(2))
-    assert await seconds_with_heartbeat(switch, lambda _now: True, 100) == [0, 10, 20, 80]
+    assert await seconds_with_heartbeat(switch, lambda _now: True, 160) == [60, 70, 80, 140]
     (logged,) = (record.getMessage() for record in caplog.records if record.name.startswith("helios"))
     assert "503" in logged
     assert KEY not in logged

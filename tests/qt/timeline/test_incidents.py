@@ -15,6 +15,7 @@ from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.event_log import EventLog
+from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import (
@@ -38,7 +39,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.changes import MAX_KEPT
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incident_model import IncidentModel
-from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text, sentence_of_incident
+from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.change_text import change_text, incident_lines
@@ -215,7 +216,8 @@ def test_duration_of_refused_writes_stays_in_its_sentence() -> None:
     outage = Outage((0, NS), 13 * NS, 14 * NS, is_refused=True)
     phrases = ("a full database blocks writes", "a full database blocked writes")
     full = incident_of(subject="no_space", cause="no_space", since_ns=0, until_ns=14 * NS, outage=outage)
-    assert sentence_of_incident(full) == ("A full database blocked writes for 12.0 to 14.0\xa0s.", "")
+    row = incident_row(full, 0)
+    assert (row.what, row.writes) == ("A full database blocked writes for 12.0 to 14.0\xa0s.", "")
 
 
 def test_next_and_previous_incident(incidents: Incidents) -> None:

@@ -22,8 +22,8 @@ from tests.tools.chaos.receiver import WEBHOOK_FAULTS, ClusterFault, Receiver, V
 
 OBSERVED_S: Final = 30.0
 """A fault deserves an alert if it has lasted this long since a gateway, NATS or a clock was last touched."""
-PATIENCE_S: Final = 150.0
-"""How long to wait for anything. A flapping alert is resolved after 60 s, and a retry can take another 45 s."""
+PATIENCE_S: Final = 210.0
+"""How long to wait for anything. An end can take 90 s, its retry 45 s, and the next heartbeat another 60 s."""
 _QUIET_S: Final = 6.0
 _ETCD_OPTIONS: Final = ("--heartbeat-interval=200", "--election-timeout=2000", "--unsafe-no-fsync")
 """Many clusters share few cores and one disk."""

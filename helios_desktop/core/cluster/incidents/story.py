@@ -301,8 +301,8 @@ def _outage_note(outage: Outage, incident: Incident, *, is_lasting: bool) -> str
         return "It is unknown whether the others could write."
     if outage.ended_ns is None:
         return "They have not recovered yet." if is_lasting else ""
-    if len(incident.outages) > 1:
-        return f"That was the longest of {len(incident.outages)} interruptions."
+    if incident.outage_count > 1:
+        return f"That was the longest of {incident.outage_count} interruptions."
     if incident.is_logged:
         return "Writes were stopped for at least that long." if outage.is_leaderless else ""
     if outage.is_refused:

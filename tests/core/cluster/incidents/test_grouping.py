@@ -2,9 +2,9 @@
 
 import pytest
 
+from helios_desktop.core.cluster.incidents.rows import incident_rows, open_rows
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.incident import Incident, Outage
-from helios_desktop.core.model.incident_list import incident_rows
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
 from tests.core.cluster.reporting import report, watched
 from tests.core.cluster.scene import NS, STOPPED, THREE, Scene, types
@@ -16,7 +16,7 @@ def stop(scene: Scene, node: str, leader: str = "node1", term: int = 1) -> None:
 
 
 def incidents(scene: Scene) -> list[Incident]:
-    return [row.incident for row in incident_rows(scene.events, [scene.now_ns])]
+    return [row.incident for row in incident_rows(scene.events, open_rows(scene.state, scene.now_ns))]
 
 
 def test_stopped_member_is_one_incident_until_it_is_back() -> None:

@@ -8,10 +8,10 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.incidents.rows import incident_rows
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import incident_rows
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.logged_past import with_logged_past

@@ -1,0 +1,109 @@
+"""An incident as one row of a list. Each front end only lays out what `incident_row` returns."""
+
+from collections.abc import Iterable
+from typing import Final
+
+from msgspec import Struct
+
+from helios_desktop.core.cluster.rules.catalog import RULES
+from helios_desktop.core.cluster.rules.rule import Scope
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.event import Event, one_line
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.formatting import length_text
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.sentences import as_sentence
+
+END_UNKNOWN: Final = "end unknown"
+
+
+class IncidentRow(Struct, frozen=True, kw_only=True):
+    """What a list says about an incident.
+
+    incident:    closed also if its trouble was over when its run ended
+    last_ns:     the present if the incident `is_open`; otherwise when it was last observed
+    duration_ns: how long the incident lasted at least
+    duration:    `20 s`; `> 20 s` if it can have been longer; `≈ 20 s` if it may continue; "" if it has none
+    state:       `ongoing`, `recovering` or `end unknown`; "" if the incident is over
+    what:        a sentence about the faults and the new leader
+    writes:      a sentence about the effect on writes; "" if there is nothing to say
+    sentence:    `what` with the longest outage, where there is room for only one text
+    summary:     the same with the durations of the faults, and worded like the summary of an event
+    """
+
+    incident: Incident
+    severity: Severity
+    at_ns: int
+    last_ns: int
+    is_open: bool
+    duration_ns: int
+    duration: str
+    state: str
+    what: str
+    writes: str
+    sentence: str
+    summary: str
+
+
+def incident_row(incident: Incident, last_ns: int, *, is_open: bool = False) -> IncidentRow:
+    """Return the row of an incident. Unless a monitor still has it open, it has ended with its run at `last_ns`."""
+    is_open, is_over = is_open and not incident.is_closed, incident.over_ns is not None
+    if is_open:
+        shown, until_ns = incident, incident.over_ns or last_ns
+        state, sign = ("recovering", "≈ ") if is_over else ("ongoing", "")
+    else:
+        shown, until_ns = incident.cut_off(last_ns), incident.lasted_until_ns(last_ns)
+        state, sign = "" if is_over else END_UNKNOWN, "" if is_over and incident.is_begin_seen else "> "
+    since_ns = incident.since_ns
+    has_duration = incident.title.has_duration or not (is_over or incident.is_countdown)
+    what, outage = shown.clauses(shown.title.present if shown.over_ns is None else shown.title.past)
+    return IncidentRow(
+        incident=shown if is_over else incident,
+        severity=incident.severity,
+        at_ns=since_ns,
+        last_ns=last_ns,
+        is_open=is_open,
+        duration_ns=max(0, until_ns - since_ns),
+        duration=sign + length_text(since_ns, until_ns) if has_duration and until_ns > since_ns else "",
+        state=state,
+        what=as_sentence(what, *incident.nodes),
+        writes=as_sentence(outage) if outage else _other_effect(shown),
+        sentence=shown.sentence,
+        summary=one_line(shown.summary("")),
+    )
+
+
+def _other_effect(incident: Incident) -> str:
+    """Return what happened to writes if no outage is over."""
+    if incident.outage is not None and incident.over_ns is None:
+        return as_sentence(incident.outage.phrase) if incident.outage.ended_ns is None else ""
+    return incident.writes_text if can_affect_writes(incident) else ""
+
+
+def can_affect_writes(incident: Incident) -> bool:
+    """Return whether a sentence about writes adds something to the title."""
+    return any(fault.cause in RULES and RULES[fault.cause].scope is Scope.CAUSE for fault in incident.faults)
+
+
+def open_rows(state: ClusterState, now_ns: int) -> list[IncidentRow]:
+    """Return the rows of the incidents that a monitor has open."""
+    return [incident_row(incident, now_ns, is_open=True) for incident in state.open_incidents]
+
+
+def final_rows(state: ClusterState) -> list[IncidentRow]:
+    """Return the rows of the incidents that were open when a run ended in this state."""
+    return [incident_row(incident, _observed_ns(incident) or state.now_ns) for incident in state.open_incidents]
+
+
+def _observed_ns(incident: Incident) -> int | None:
+    """Return when a rule last found the trouble; None if that was not stored, as by 0.2.0."""
+    return max((span.last_ns for span in incident.spans if span.held_s), default=None)
+
+
+def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) -> list[IncidentRow]:
+    """Return one row per incident. `later` are `final_rows` or `open_rows`, which know more than the last event."""
+    last = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
+    closed = {key for key, (incident, _at_ns) in last.items() if incident.is_closed}
+    rows = {key: incident_row(*known) for key, known in last.items()}
+    rows |= {row.incident.key: row for row in later if row.is_open or row.incident.key not in closed}
+    return list(rows.values())

@@ -1,0 +1,59 @@
+"""The incidents of 0.2.0, in events and in checkpoints."""
+
+import json
+from contextlib import suppress
+from typing import Final
+
+import msgspec
+import pytest
+
+from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, CheckpointError, restore, store
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.incidents.rows import incident_row
+from helios_desktop.core.cluster.incidents.story import incident_story
+from helios_desktop.core.model.compression import compress, decompress
+from helios_desktop.core.model.event import StoredFact, restore_fact
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import tick
+from tests.core.cluster.scene import NS, three_live
+
+OLD: Final = {
+    "subject": "node2",
+    "cause": "stopped",
+    "nodes": ["node2"],
+    "since_ns": 10 * NS,
+    "phrases": ["node2 is stopped", "node2 was stopped{duration}"],
+    "outage": {"began_ns": [10 * NS, 11 * NS], "lasted_ns": 15 * NS, "ended_ns": 16 * NS},
+    "outages": 3,
+}
+HOSTILE: Final = (None, -1, 2**63 - 1, 10**400, -(10**400), 1e308, "", "{0}", [], ["a"] * 30_000, {}, {"began_ns": 1})
+
+
+def from_event(stored: object) -> Incident:
+    incident = restore_fact(StoredFact("Incident", msgspec.Raw(json.dumps(stored))))
+    assert isinstance(incident, Incident)
+    return incident
+
+
+def test_summary_keeps_the_ending_and_the_count_of_outages() -> None:
+    assert from_event(OLD | {"until_ns": 30 * NS, "ending": "removed"}).summary("").replace("\xa0", " ") == (
+        "node2 was stopped for 20 s, until it was removed; "
+        "writes were stopped for 4.0 to 6.0 s (longest of 3 interruptions)"
+    )
+
+
+@pytest.mark.parametrize("key", [*OLD, "until_ns", "back_ns", "lingers_ns", "times", "ending", "severity", "faults"])
+def test_hostile_value_is_rejected_or_can_be_shown(key: str) -> None:
+    state = three_live().state
+    checkpoint = json.loads(decompress(store(state), MAX_STATE_BYTES))
+    del checkpoint["recent_findings"]
+    for value in HOSTILE:
+        incidents = []
+        with suppress(msgspec.MsgspecError):
+            incidents.append(from_event(OLD | {key: value}))
+        with suppress(CheckpointError):
+            restored = restore(compress(json.dumps(checkpoint | {"open_incidents": [OLD | {key: value}]}).encode(), 1))
+            incidents += (*restored.open_incidents, *fold(restored, tick(state.now_ns + NS))[0].open_incidents)
+        for incident in incidents:
+            assert incident_row(incident, state.now_ns).incident.record()
+            assert incident_story(incident, state, None).period
