@@ -2,6 +2,7 @@
 
 import json
 import lzma
+import re
 import shutil
 import sqlite3
 import tomllib
@@ -78,7 +79,10 @@ async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, 
                 assert replay.log[replay.log.end - 1] == reader.event(replay.log.end - 1)
         for stored in reader.notable_events("type = 'incident_resolved'"):
             assert (event := stored.event()) is not None
-            assert summary(event) == stored.summary
+            # The duration of the fault is now rounded to whole seconds.
+            assert (
+                len({re.sub(r"for [\d.]+", "", text, count=1) for text in (summary(event), stored.summary or "")}) == 1
+            )
     await replay.close()
     assert set() < seen <= recorded
 
@@ -112,6 +116,9 @@ def test_checkpoints_are_restored_in_full(release: Path) -> None:
                 observer.update(observer.pop(part, {}))
             for removed in ("programs", "tool_login"):  # the commands of advice are no longer stored
                 observer["capabilities"].pop(removed, None)
+        old.pop("recent_incidents", None)  # incidents are no longer reopened
+        for finding in old["health"]["findings"]:
+            finding.pop("phrases", None)  # titles are now made from faults
         incidents = [(item["subject"], item.get("opened_ns") or item["since_ns"]) for item in old.pop("open_incidents")]
         assert [incident.key for incident in restore(stored).open_incidents] == incidents
         assert leaves(old) <= leaves(new)

@@ -14,7 +14,7 @@ from helios_desktop.cli.commands.incidents import IncidentsOptions, incidents_of
 from helios_desktop.cli.exit_codes import ExitCode
 from helios_desktop.cli.file_arguments import judged_recording
 from helios_desktop.cli.time_options import AFTER_LOGS_S, TimeRange
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Observation, Phase
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.recordings.time_arguments import BeforeEnd
 from tests.cli.scripted import monitor_of
@@ -115,8 +115,9 @@ async def test_time_without_reports_does_not_lengthen_an_incident(tmp_path: Path
     scene = three_live()
     run(scene, 20)
     run(scene, 20, "node2")
-    for _second in range(200):
-        scene.wait(1)
+    for node in ("node1", "node2", "node3"):
+        scene.phase(node, Phase.BACKOFF)
+    scene.wait(200)
     write_journal(tmp_path / "a.helios", scene.observations)
     (record,) = map(json.loads, await show(tmp_path / "a.helios", as_json=True))
     assert record["until"] is None

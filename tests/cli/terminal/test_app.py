@@ -4,7 +4,6 @@ import dataclasses
 from collections.abc import Mapping
 
 import pytest
-from msgspec.structs import replace
 from textual.geometry import Region
 
 from helios_desktop.cli.exit_codes import StopReason
@@ -12,6 +11,7 @@ from helios_desktop.cli.terminal.app import Lines, TerminalView
 from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices, selected_row
 from tests.cli.terminal.played import REAL_NAMES, PlayedMonitor, captured
+from tests.core.cluster.incidents.builders import incident_of
 from tests.core.export.story import story
 
 
@@ -110,5 +110,5 @@ async def test_key_of_the_demo_stops_the_leader_and_starts_it_again() -> None:
 def test_why_explains_the_problem_that_lasts_and_not_a_newer_one_that_is_over() -> None:
     moment = Moments(PlayedMonitor(captured("leader_killed", 19))).take()
     (lasting,) = moment.incidents
-    over = replace(lasting, subject="other", since_ns=lasting.since_ns + 1, until_ns=lasting.since_ns + 2)
+    over = incident_of("stopped", ["other"], since_ns=lasting.since_ns + 1, until_ns=lasting.since_ns + 2)
     assert selected_row(dataclasses.replace(moment, incidents=(over, lasting)), Choices()) == 1

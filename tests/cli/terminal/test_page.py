@@ -7,6 +7,7 @@ import pytest
 from helios_desktop.cli.terminal.cells import as_ascii
 from helios_desktop.cli.terminal.moment import Moments
 from helios_desktop.cli.terminal.page import Choices, Mode
+from helios_desktop.core.model.timestamps import NS
 from tests.cli.terminal.played import DOMAIN, PlayedMonitor, captured, screen
 from tests.core.export.story import story
 from tests.core.sources.etcd.polled import PolledCluster
@@ -67,7 +68,8 @@ def test_killed_leader_comes_first_without_its_old_values() -> None:
     )
 
 
-def test_incident_has_the_same_duration_in_its_row_and_in_its_story() -> None:
+def test_incident_has_the_same_duration_in_its_row_and_in_its_story(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.cluster.incidents.grouping.CALM_NS", 8 * NS)  # the capture ends early
     monitor = PlayedMonitor(captured("leader_killed", 1_000))
     (duration,) = re.findall(r"for (\d+ s)", screen(monitor, choices=Choices("why", _newest(monitor))))[:1]
     assert row_of(screen(monitor), "› ").endswith(f" {duration} │")

@@ -29,7 +29,7 @@ async def test_logs_have_all_incidents_with_their_lines(tmp_path: Path, monkeypa
     path = as_recording([REAL / "stops.tar.xz"], tmp_path, lambda _done: None, lambda: False)
     assert await show_recording_view(path) == 0
     overview, why = screens
-    assert "5 incidents" in overview
-    assert overview.count("was stopped") == 4
+    assert "1 incident" in overview
+    assert "cp1, cp2 and cp3 were stopped" in overview
     assert not any(word in overview for word in ("Live", "Pause", "Commits", "NOW"))
     assert ".log:" in why

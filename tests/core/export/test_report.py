@@ -61,8 +61,8 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
     assert headings(page) == STORY + APPENDIX
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
-    assert page.one("h1").text == "node-1 was probably stopped for about 26 s"
-    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. It seems to be over."
+    assert page.one("h1").text == "node-1 was probably stopped for 26 s"
+    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. Resolved."
     why = "The process of the leader probably ended, or its machine went down. The other members elected a new leader."
     assert page.one("p", class_="why").text == why
     assert section(page, "Impact on writes").one("b").text == "Possibly paused for up to 5.7 s."
@@ -244,13 +244,12 @@ def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path
     assert lanes(page)[-1].startswith("leader, term 6")
 
 
-def test_events_of_an_older_version_are_derived_again(stopped: Path, tmp_path: Path) -> None:
+def test_events_of_an_older_version_are_shown_as_recorded(stopped: Path, tmp_path: Path) -> None:
     old = tmp_path / "old.helios"
     old.write_bytes(stopped.read_bytes())
     with closing(sqlite3.connect(old)) as connection, connection:
         connection.execute("UPDATE run SET fold = 1")
-        connection.execute("DELETE FROM checkpoint")
-        connection.execute("DELETE FROM event")
+        connection.execute("UPDATE checkpoint SET fold = 1")
     before = old.read_bytes()
     page = report(old)
     assert page.one("div", class_="first").text == report(stopped).one("div", class_="first").text

@@ -54,9 +54,9 @@ def printed(found: RangeSummary) -> list[str]:
 def test_longest_outage_is_the_title_and_has_one_duration_everywhere() -> None:
     short, long = Outage((ns(130), ns(130.4)), ns(131.3), ns(131.4)), Outage((ns(400), ns(401)), ns(440), ns(441))
     found = story(
-        incident("partitioned", "node1", 130, 489, outage=short, ending=Ending.RECOVERED),
+        incident("partitioned", "node1", 130, 489, outages=(short,), ending=Ending.RECOVERED),
         incident("stopped", "node2", 400),
-        incident("stopped", "node2", 400, 550, outage=long, was_leader=True, votes=Votes(1, 3, 2)),
+        incident("stopped", "node2", 400, 550, outages=(long,), was_leader=True, votes=Votes(1, 3, 2)),
     )
     title, reason = headline(found)
     assert title == f"Writes were stopped for {long.text} (longest of 2 interruptions)"
@@ -66,7 +66,7 @@ def test_longest_outage_is_the_title_and_has_one_duration_everywhere() -> None:
 
 def test_outage_that_is_not_proved_is_not_called_a_stop() -> None:
     outage = Outage((ns(100), ns(101)), ns(END_S), is_proved=False)
-    found = story(incident("unreachable", "node2", 100, outage=outage))
+    found = story(incident("unreachable", "node2", 100, outages=(outage,)))
     title, reason = headline(found)
     assert title == f"The observed members could not write for {outage.text}"
     assert reason.endswith("At the end of this report, it was not resolved.")
@@ -100,3 +100,8 @@ def test_without_any_leader_nothing_is_claimed() -> None:
     found = read_summary([RecordedPart(ns(0), ns(END_S), ClusterState(), state)], ())
     assert headline(found) == ("Unknown", "No member reported a leader in this range.")
     assert headline(read_summary([], ()))[0] == "No data"
+
+
+def test_lost_data_is_the_title_even_if_another_fault_lasts() -> None:
+    lost, stopped = incident("data_lost", "", 100, 110), incident("stopped", "node2", 120)
+    assert headline(story(replace(stopped, faults=(*lost.faults, *stopped.faults))))[0] == "Data was lost"

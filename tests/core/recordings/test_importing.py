@@ -8,7 +8,7 @@ import pytest
 from helios_desktop.core.journal.files import CancelledError, RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Incident, Outage
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.importing import import_logs
@@ -38,9 +38,8 @@ def leader_at(clock: str, path: Path) -> tuple[str | None, int | None]:
     return health.leader, health.term
 
 
-def contains(incident: Incident, true_s: float) -> bool:
-    outage = incident.outage
-    return outage is not None and outage.shortest_ns <= true_s * NS <= (outage.longest_ns or 0)
+def contains(outage: Outage, true_s: float) -> bool:
+    return outage.shortest_ns <= true_s * NS <= (outage.longest_ns or 0)
 
 
 @pytest.fixture(scope="module")
@@ -48,20 +47,18 @@ def stops(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return imported("stops", tmp_path_factory.mktemp("stops"))
 
 
-def test_stops_a_transfer_and_a_lost_quorum_are_told(stops: Path) -> None:
+def test_stops_and_a_lost_quorum_are_found(stops: Path) -> None:
     found = incidents(stops)
-    assert [(one.cause, one.nodes, one.new_leader, one.outage is not None) for one in found] == [
-        ("stopped", ("cp2",), "cp1", True),
-        ("stopped", ("cp1",), "cp3", False),
-        ("leader_change", (), None, False),
-        ("stopped", ("cp2",), None, False),
-        ("stopped", ("cp3",), None, True),
+    faults = [fault for incident in found for fault in incident.faults if fault.node]
+    assert [(fault.cause, fault.node) for fault in faults] == [
+        ("stopped", node) for node in ("cp2", "cp1", "cp2", "cp3")
     ]
-    began = ("18:32:25.08", "18:32:59.13", "18:33:39.21", "18:33:49.56", "18:33:55.56")
-    assert all(abs(one.since_ns - at(clock, stops)) < NS // 5 for one, clock in zip(found, began, strict=True))
-    assert all(one.until_ns is not None for one in found)
-    assert contains(found[0], 1.32)
-    assert contains(found[4], 12.29)
+    began = ("18:32:25.08", "18:32:59.13", "18:33:49.56", "18:33:55.56")
+    assert all(abs(fault.since_ns - at(clock, stops)) < NS // 5 for fault, clock in zip(faults, began, strict=True))
+    assert all(incident.until_ns is not None for incident in found)
+    election, lost_quorum = (outage for incident in found for outage in incident.outages)
+    assert contains(election, 1.32)
+    assert contains(lost_quorum, 12.29)
 
 
 def test_each_leader_is_known_at_its_time(stops: Path) -> None:
@@ -72,15 +69,15 @@ def test_each_leader_is_known_at_its_time(stops: Path) -> None:
 
 def test_slow_disk_and_full_database_are_told(tmp_path: Path) -> None:
     path = imported("disk-and-quota", tmp_path)
-    late, slow, full, defragmented = found = incidents(path)
-    assert [(one.cause, one.nodes, one.main.is_probable, one.new_leader) for one in found] == [
-        ("slow_disk", ("cp1",), True, None),
-        ("slow_disk", ("cp1",), False, "cp2"),
-        ("no_space", (), False, None),
-        ("defragmentation", ("cp1", "cp2", "cp3"), False, None),
+    (incident,) = incidents(path)
+    assert [(fault.cause, fault.node, fault.is_probable) for fault in incident.faults] == [
+        ("slow_disk", "cp1", True),
+        ("slow_disk", "cp1", False),
+        ("no_space", "", False),
+        *(("defragmentation", node, False) for node in ("cp1", "cp3", "cp2")),
     ]
-    assert (late.outage, contains(slow, 1.12), contains(full, 12.67)) == (None, True, True)
-    assert defragmented.is_planned
+    slow, full = incident.outages
+    assert (incident.new_leader, contains(slow, 1.12), contains(full, 12.67)) == ("cp2", True, True)
     assert (leader_at("18:37:30", path), leader_at("18:38:00", path)) == (("cp1", 2), ("cp2", 3))
 
 
@@ -88,7 +85,7 @@ def test_part_can_be_saved_and_rebuilt_with_its_remarks(stops: Path, tmp_path: P
     part, rebuilt = tmp_path / "part.helios", tmp_path / "rebuilt.helios"
     save(stops, part, Creator("1", 1), since_ns=at("18:33:45", stops))
     manifest = rebuild(part, rebuilt, Creator("1", 1))
-    assert incidents(rebuilt) == incidents(stops)[3:]
+    assert incidents(rebuilt) == incidents(stops)[-1:]
     assert (manifest.remarks[0], manifest.gaps) == ("Read 944 log lines from 3 files.", ())
 
 
@@ -96,8 +93,8 @@ def test_an_election_that_no_log_shows_gets_no_time(tmp_path: Path) -> None:
     log = tmp_path / "m1.log"
     log.write_bytes(b"".join(real_lines("slow-timeouts")["m1.log"]))
     import_logs([log], tmp_path / "out.helios", lambda _done, _total: None)
-    (frozen,) = (one for one in incidents(tmp_path / "out.helios") if one.cause == "frozen")
-    assert [one.mark for one in frozen.clues if one.mark] == ["m3 was first seen as leader"]
+    clues = (clue for incident in incidents(tmp_path / "out.helios") for clue in incident.clues)
+    assert [clue.mark for clue in clues if clue.mark and clue.node == "m3"] == ["m3 was first seen as leader"]
 
 
 def test_other_files_and_clusters_are_remarked(tmp_path: Path) -> None:

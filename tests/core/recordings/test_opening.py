@@ -108,12 +108,14 @@ async def test_damage_in_the_middle_is_found_before_the_recording_is_shown(recor
 
 
 @pytest.mark.slow
-async def test_a_recording_of_a_later_version_is_reprocessed(tmp_path: Path, opener: Opener) -> None:
+async def test_a_recording_of_a_later_version_is_reprocessed_only_on_request(tmp_path: Path, opener: Opener) -> None:
     path = tmp_path / "old.journal"
     picture = await recorded(path, fold=FOLD_VERSION + 1)
     replay, sentence = await opener.open(path, BEGIN_NS)
     assert sentence.startswith("Recorded by a later version: update Helios Desktop")
-    assert replay.history != path
+    assert replay.history == path
+    await replay.close()
+    replay, _sentence = await opener.open(path, BEGIN_NS, reanalyzes=True)
     with JournalReader(replay.history) as reader:
         assert {run.fold for run in reader.runs()} == {FOLD_VERSION}
         assert reader.extent().events == picture.log.end - picture.log.start

@@ -11,7 +11,7 @@ from helios_desktop.core.journal.database import open_recording
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecorderRun
-from helios_desktop.core.recordings.state_at import EmptyError, position_at, state_at
+from helios_desktop.core.recordings.state_at import EmptyError, position_at, restore_checkpoint, state_at
 from tests.qt.recordings import begin, elect, go_on
 
 
@@ -57,14 +57,15 @@ async def test_known_state_is_the_starting_point(recorded: tuple[Path, list[Clus
         assert plain(state_at(reader, run, last, known)) == plain(states[last - 1])
 
 
-async def test_checkpoints_of_another_fold_version_are_ignored(
+async def test_checkpoints_of_another_fold_version_are_used(
     recorded: tuple[Path, list[ClusterState]], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     path, states = recorded
     monkeypatch.setattr("helios_desktop.core.recordings.state_at.FOLD_VERSION", FOLD_VERSION + 1)
     with JournalReader(path) as reader:
         last = reader.runs()[1].first_seq - 1
-        assert position_at(reader, last).projection.state == states[last - 1]
+        assert restore_checkpoint(reader, reader.runs()[0], last) is not None
+        assert plain(position_at(reader, last).projection.state) == plain(states[last - 1])
 
 
 async def test_position_before_the_first_observation_is_the_first(recorded: tuple[Path, list[ClusterState]]) -> None:

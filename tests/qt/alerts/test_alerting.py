@@ -83,7 +83,7 @@ def lose_leader(story: Story) -> None:
 def recover(story: Story) -> None:
     """Make node2 leader, with node1 as a follower, and let all report for long enough that the incident is over."""
     story.frame("node2", "state_change", {"old_state": "Candidate", "new_state": "Leader", "term": 5})
-    for second in range(1, 16):
+    for second in range(1, 40):
         for node in ("node1", "node2", "node3"):
             story.status(node, leader="node2", term=5, commit=104_221 + second)
         wait(1, story)

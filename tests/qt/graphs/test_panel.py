@@ -644,7 +644,7 @@ async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
     view.show((await pictures.slow_disk(tmp_path)).monitor)
     incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
     other = next(node for node in view.state.members if node != incident.node)
-    about_other = msgspec.structs.replace(incident, nodes=(other,))
+    about_other = msgspec.structs.replace(incident, faults=(msgspec.structs.replace(incident.main, node=other),))
     panel.show_incident(IncidentFocus(about_other, drawn(panel).visible_ns(), ("wal_fsync", "commit_rate")))
     assert drawn(panel).graphs[0].reading.line == other
     panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), ("commit_rate",)))

@@ -30,7 +30,7 @@ from helios_desktop.core.model.event import (
 )
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
-from helios_desktop.core.model.incident import Incident, Outage, Votes
+from helios_desktop.core.model.incident import Incident, Outage, Title, Votes
 from helios_desktop.core.model.messages import PeerChange, ServerError, Snapshot, StateChange
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.topics import Topic
@@ -198,11 +198,10 @@ def test_row_says_about_writes_only_what_was_observed(incidents: Incidents) -> N
     over = incident(10, until_s=51).body
     assert isinstance(over, Incident)
     outage = Outage((over.since_ns, over.since_ns + NS), over.since_ns + 2 * NS, over.since_ns + 3 * NS)
-    election = ("the leader changed",) * 2
     bodies = (
         replace(over, wrote=False),
-        replace(over, subject="a", outage=outage),
-        replace(over, subject="b", outage=outage, cause="leader_change", nodes=(), phrases=election),
+        replace(over, subject="a", outages=(outage,)),
+        replace(over, subject="b", outages=(outage,), title=Title(past="the leader changed", has_duration=False)),
     )
     incidents.add(*(event(51, "incident_resolved", body) for body in bodies))
     assert [re.sub(r", \d events", "", row.partition(", ")[2]) for row in incidents.rows] == [
@@ -212,12 +211,11 @@ def test_row_says_about_writes_only_what_was_observed(incidents: Incidents) -> N
     ]
 
 
-def test_duration_of_refused_writes_stays_in_its_sentence() -> None:
+def test_duration_of_refused_writes_is_the_effect_on_writes() -> None:
     outage = Outage((0, NS), 13 * NS, 14 * NS, is_refused=True)
-    phrases = ("a full database blocks writes", "a full database blocked writes")
-    full = incident_of(subject="no_space", cause="no_space", since_ns=0, until_ns=14 * NS, outage=outage)
+    full = incident_of(subject="no_space", cause="no_space", since_ns=0, until_ns=14 * NS, outages=(outage,))
     row = incident_row(full, 0)
-    assert (row.what, row.writes) == ("A full database blocked writes for 12.0 to 14.0\xa0s.", "")
+    assert row.writes == "Writes were refused for 12.0 to 14.0\xa0s."
 
 
 def test_next_and_previous_incident(incidents: Incidents) -> None:
@@ -270,7 +268,7 @@ def test_time_in_which_no_member_ran_is_one_row(incidents: Incidents) -> None:
     incidents.source.state = ClusterState(blind_spans=(BlindSpan(START_NS + 10 * NS, START_NS + 45 * NS),))
     event = incident(10, until_s=46)
     assert isinstance(event.body, Incident)
-    body = replace(event.body, cause="stopped", is_probable=False, votes=Votes(0, 1, 1))
+    body = replace(event.body, faults=(replace(event.body.main, cause="stopped"),), votes=Votes(0, 1, 1))
     incidents.add(incident(10), replace(event, body=body))
     assert len(incidents.rows) == 1
 
@@ -347,7 +345,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
         event(40, "error", ServerError("Failed to retrieve cluster status", node_stopped=True)),
         event(50, "node_reachable", NodeReach("node1", "")),
         event(50, "node_restarted", NodeRestarted("node1", 20 * NS, NS)),
-        replace(over, body=replace(over.body, was_leader=True)),
+        replace(over, body=replace(over.body, faults=(replace(over.body.main, was_leader=True),))),
     )
     assert sentences(timeline) == ["node1 was partitioned. Writes continued., 41 s, 4 events", "Monitoring started."]
     assert timeline.lines(0) == [
@@ -449,8 +447,7 @@ def test_the_duration_of_a_past_incident_fits_its_times_in_whole_seconds() -> No
 
 def test_the_duration_stops_when_an_incident_seems_to_be_over_so_that_it_does_not_jump_back() -> None:
     incident = incident_of(subject="a", cause="stopped", since_ns=50 * NS, until_ns=70 * NS, is_closed=False)
-    entry = Entry(("incident", 1), 50 * NS, None, "a was stopped.", incident=incident, is_lasting=True)
-    assert entry_duration_text(entry, 77 * NS).split() == ["≈", "20", "s"]
+    assert incident_row(incident, 77 * NS, is_open=True).duration.split() == ["≈", "20", "s"]
 
 
 @pytest.mark.parametrize(("uptime_s", "earlier"), [(1, ""), (7, "7\xa0s earlier, ")])

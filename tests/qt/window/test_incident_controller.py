@@ -169,7 +169,8 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
 ) -> None:
     path, later_s = tmp_path / "demo.journal", START_S + 6 * 3_600 + 200
     made, incident = await cut_off(path)
-    await heal(made, 25)
+    await made.fault(Heal())
+    await made.run(25)
     await made.story.monitor.close_recording()
     later = Story(start_s=later_s, recorder=await open_recorder(path, later_s))
     later.go_live()

@@ -76,7 +76,7 @@ def _with_more(incident: Incident, found: Iterable[Clue]) -> Incident:
 
 
 def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
-    since_ns, outage = incident.since_ns, incident.outage
+    since_ns = incident.since_ns
     for before, span in pairwise([None, *facts.state.leaderships[-20:]]):
         if span is None or (span.elected_ns or 0) < since_ns:
             continue
@@ -84,7 +84,7 @@ def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
         role = observer.report.role if observer and observer.report.has_role(Role.LEADER) else None
         term = "" if span.term is None else f" in term {span.term}"
         what = "was re-elected" if before and before.leader == span.leader else "became leader"
-        if role is None and outage is not None and not outage.is_proved:
+        if role is None and not all(known.is_proved for known in incident.outages):
             what = "was first seen as leader"  # the others can have elected it long before
         yield Clue(
             kind=ELECTED_CLUE,
