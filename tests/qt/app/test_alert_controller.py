@@ -75,7 +75,7 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: D
     lose_leader(live)
     wait(5, live)
     assert window.windowTitle() == "(1) Staging [DEMO] · Helios"
-    desk.telling.tray.message_clicked.emit((opened, "incident", "node1"))
+    desk.telling.tray.message_clicked.emit((opened, "incident", "health"))
     assert window.live is live.monitor
     assert window.view.incident == live.monitor.state.open_incidents[0]
     assert window.panels.side.is_open("why")

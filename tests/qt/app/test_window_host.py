@@ -131,7 +131,7 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
     assert await host.open_recording(REAL / "stops.tar.xz") is None
     await until(lambda: window.view.is_past_incident and len(window.panels.charts.lane_rows) == 4)
     assert window.view.story is not None
-    assert window.view.story.title == "cp3 was stopped"
+    assert window.view.story.title == "cp1, cp2 and cp3 were stopped"
     assert all(line.citation for line in window.view.story.evidence)
     assert not window.panels.charts.graphs
     assert not recent_recordings(settings)

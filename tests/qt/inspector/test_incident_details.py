@@ -150,7 +150,7 @@ async def test_connectivity_has_no_working_link_to_a_partitioned_leader(explain:
     await made.fault(Partition((leader,)))
     await made.run(25)
     page = explain(made.story)
-    assert page.title.startswith("The former leader ")
+    assert page.title.endswith("The other members elected a new leader.")
     about = [one for one in page.text.accessibleDescription().split(". ") if leader in one]
     assert about
     assert all(one.startswith("No contact between") for one in about)

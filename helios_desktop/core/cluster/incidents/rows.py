@@ -103,7 +103,10 @@ def _observed_ns(incident: Incident) -> int | None:
 def incident_rows(events: Iterable[Event], later: Iterable[IncidentRow] = ()) -> list[IncidentRow]:
     """Return one row per incident. `later` are `final_rows` or `open_rows`, which know more than the last event."""
     last = {event.body.key: (event.body, event.at_ns) for event in events if isinstance(event.body, Incident)}
-    closed = {key for key, (incident, _at_ns) in last.items() if incident.is_closed}
+    ends_ns = {key: incident.until_ns for key, (incident, _at_ns) in last.items()}
     rows = {key: incident_row(*known) for key, known in last.items()}
-    rows |= {row.incident.key: row for row in later if row.is_open or row.incident.key not in closed}
+    for row in later:
+        end_ns = ends_ns.get(row.incident.key)
+        if end_ns is None or (row.is_open and row.last_ns < end_ns):  # a replay can be before the recorded end
+            rows[row.incident.key] = row
     return list(rows.values())

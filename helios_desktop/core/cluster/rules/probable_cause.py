@@ -68,6 +68,8 @@ def _replaced(facts: Facts) -> Iterator[tuple[str, str, int, int, str]]:
     was_lost = facts.recent(new.leader, within_ns=facts.now_ns - since_ns + SETTLED_NS) is not None
     if was_lost or new.elected_ns - since_ns > _TAKEOVER_NS:
         return  # it was not replaced: the others were lost, and with them its majority
+    if facts.recent(old.leader, "stopped", facts.now_ns - since_ns):
+        return  # only a later uptime can refute that: see `_returned`
     observer = _has_run_since(facts, old.leader, since_ns)
     found = None if observer is None else _takeover_cause(facts, observer, old, new)
     if found is not None:
