@@ -5,6 +5,8 @@ import lzma
 import re
 import shutil
 import sqlite3
+import subprocess
+import sys
 import tomllib
 from contextlib import closing
 from pathlib import Path
@@ -65,6 +67,7 @@ async def test_recordings_open_without_a_warning_and_have_their_incident(release
 
 
 @pytest.mark.parametrize("name", ["etcd.helios", "etcd-part.helios", "helios.helios", "logs.helios", "demo.helios"])
+@pytest.mark.slow(keep_every=3)
 async def test_replay_has_only_the_recorded_events_and_incidents(release: Path, name: str) -> None:
     path = release / name
     recorded = {incident.key for incident in api.read_recording(path).incidents}
@@ -93,6 +96,15 @@ def test_end_of_a_recording_is_read_without_folding(release: Path, monkeypatch: 
     assert api.read_recording(path).incidents
     with read_range(path, None, None, Job(lambda _done: None, lambda: False)) as recorded:
         assert recorded.summary.incidents
+
+
+@pytest.mark.slow
+def test_report_is_judged_again_on_request(release: Path) -> None:
+    path, out = release / "etcd.helios", release / "report.html"
+    with closing(sqlite3.connect(path)) as connection:
+        connection.executescript("DELETE FROM event; DELETE FROM checkpoint")
+    subprocess.run([sys.executable, "-m", "helios_desktop", "report", path, "--reanalyze", "--out", out], check=True)
+    assert "n1 was stopped" in out.read_text("utf-8")
 
 
 def leaves(value: object, *path: object) -> set[tuple[object, ...]]:

@@ -86,7 +86,7 @@ def test_standard_input_is_read(logs: list[str], tmp_path: Path) -> None:
         command = [sys.executable, "-m", "helios_desktop", "incidents", "-"]
         done = subprocess.run(command, stdin=log, capture_output=True, text=True, env={"HOME": str(tmp_path)})
     assert done.returncode == 0, done.stderr
-    assert "leadership moved" in done.stdout
+    assert "cp1 was stopped" in done.stdout
 
 
 @pytest.mark.parametrize(

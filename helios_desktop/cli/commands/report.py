@@ -33,7 +33,7 @@ async def command(
         if not isinstance(opened, Path):
             return await report(opened, options, err=sys.stderr)
         if reanalyzes:  # that can take minutes, and afterwards only the copy is known
-            check_new_file(options.path, overwrites=options.overwrites)
+            check_new_file(options.path, overwrites=True)
             if options.path.resolve() == opened.resolve():
                 raise CommandError(ExitCode.FAILURE, f"{opened} is the recording. Choose another name for --out.")
         async with judged_recording(opened, reanalyzes=reanalyzes) as path:

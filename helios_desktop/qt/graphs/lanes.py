@@ -40,7 +40,7 @@ from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
-from helios_desktop.qt.wording.event_text import incident_symbol
+from helios_desktop.qt.wording.event_text import fault_symbol
 from helios_desktop.qt.wording.leaders import leadership_text
 
 _BY_SEVERITY: Final = (Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
@@ -159,7 +159,7 @@ class Lanes:
             fill, colour = {
                 "cross": (theme.no_leader, theme.critical_text),
                 "warning": (theme.warning_band, theme.warning_text),
-            }.get(incident_symbol(focus), (theme.surface, theme.text))
+            }.get(fault_symbol(fault, focus), (theme.surface, theme.text))
             painter.fillRect(
                 QRectF(left, BELOW_LINE_PX - height + 1, max(_MIN_LOST_PX, right - left), height - 1), fill
             )

@@ -5,7 +5,7 @@ from PySide6.QtGui import QColor
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import TimeStyle, interval_text, time_text
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Fault, Incident
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.registry import read_frame
@@ -23,6 +23,15 @@ def incident_symbol(incident: Incident) -> str:
         return "dot" if incident.new_leader is None else "star"
     has_lost_votes = bool(incident.nodes) and incident.votes is not None and incident.votes.left < incident.votes.voters
     return "cross" if incident.severity is Severity.CRITICAL or has_lost_votes else "warning"
+
+
+def fault_symbol(fault: Fault, incident: Incident) -> str:
+    """Return the symbol of one fault. A slow member gets no cross because another member was lost."""
+    if fault.severity < Severity.WARNING:
+        return "dot"
+    lost = {span.node for span in incident.spans if span.is_lost}
+    is_milder = lost and fault.node not in lost and fault.severity is Severity.WARNING
+    return "warning" if is_milder else incident_symbol(incident)
 
 
 def lasting_colour(symbol: str, theme: Theme) -> QColor:

@@ -152,19 +152,16 @@ def test_lowest_value_is_only_the_lowest_seen_if_data_is_missing(tmp_path: Path)
 def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> None:
     run = read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}")
     seen = [replace(one, text=re.sub(r'"(n\d)"', r'"\1.eu-west-1.compute.internal"', one.text)) for one in run.product]
-    path = record(tmp_path / "two.helios", seen)
+    again = [replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in seen]
+    path = record(tmp_path / "two.helios", seen, again)
     page = report(path)
     assert page.one("h1").text == "Writes were slow"
-    assert [one.one("h2").text.split(" for ")[0] for one in page.all("article")] == [
-        "n3 had a slow disk",
-        "n1 was stopped",
-    ]
+    title = re.compile("n3 had a slow disk.* n1 was stopped")
+    assert [bool(title.match(article.one("h2").text)) for article in page.all("article")] == [True, True]
     with opened(path) as reader:
-        key = next(
-            one.key for one in state_then(reader, run.truth.zero_ns + 30 * NS).open_incidents if one.cause == "stopped"
-        )
-    page = report(path, about=key)
-    assert page.one("h1").text.startswith("n1 was stopped for")
+        (first,) = state_then(reader, run.truth.zero_ns + 30 * NS).open_incidents
+    page = report(path, about=first.key)
+    assert title.match(page.one("h1").text)
     assert headings(page) == [*STORY, "Also in this range", *APPENDIX]
     assert page.one("div", class_="first").text.count("eu-west-1") == 1
 

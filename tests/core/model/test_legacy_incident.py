@@ -26,7 +26,20 @@ OLD: Final = {
     "outage": {"began_ns": [10 * NS, 11 * NS], "lasted_ns": 15 * NS, "ended_ns": 16 * NS},
     "outages": 3,
 }
-HOSTILE: Final = (None, -1, 2**63 - 1, 10**400, -(10**400), 1e308, "", "{0}", [], ["a"] * 30_000, {}, {"began_ns": 1})
+HOSTILE: Final[tuple[object, ...]] = (
+    None,
+    -1,
+    2**63 - 1,
+    10**400,
+    -(10**400),
+    1e308,
+    "",
+    "{0}",
+    [],
+    ["a"] * 30_000,
+    {},
+    {"began_ns": 1},
+)
 
 
 def from_event(stored: object) -> Incident:

@@ -217,7 +217,7 @@ async def test_page_lists_recorded_incidents_with_advice_after_a_restart(observe
     def advised() -> list[tuple[str, bool]]:
         overview = observed.cluster.overview() or {}
         pairs = zip(overview["incidents"], overview["advice"], strict=True)
-        return [(one["subject"], one["is_open"]) for one, steps in pairs if steps]
+        return [(row["text"].split()[0], row["is_open"]) for row, steps in pairs if steps]
 
     async with observed.serving():
         follower = next(node for node in observed.nodes.members() if node != observed.cluster.main_node())

@@ -16,7 +16,7 @@ def incident_of(
     faults = tuple(
         Fault(cause=cause, node=node, since_ns=since_ns, until_ns=until_ns, **of_fault) for node in nodes or [""]
     )
-    defaults = {
+    defaults: dict[str, Any] = {
         "subject": faults[0].node or cause,
         "is_closed": until_ns is not None,
         "title": title_of(faults) if cause in RULES else Title(),
