@@ -61,8 +61,8 @@ ALL: Final = frozenset(STATES) - {"demo"}
 SOME: Final = frozenset({"live", "long", "large", "scripts", "replay"})
 """Where a state makes no other difference than by its names and times."""
 
-WITH_PAST: Final = frozenset({"live", "long", "large", "scripts", "nine"})
-"""Those with an incident that is over."""
+WITH_PAST: Final = frozenset({"live", "long", "scripts", "nine"})
+"""Those with an incident that is over. In "large", the latencies keep the only incident open."""
 
 Find = Callable[[Stage], Awaitable[QWidget]]
 
