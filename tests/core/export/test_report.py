@@ -61,8 +61,8 @@ def test_first_page_of_a_stopped_leader(stopped: Path) -> None:
     page = report(stopped)
     assert headings(page) == STORY + APPENDIX
     assert page.one("p", class_="top").text == "prod-eu PROD Incident report 15 January 2027, 08:00:00 to 08:00:36 UTC"
-    assert page.one("h1").text == "node-1 was probably stopped for about 26 s"
-    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. It seems to be over."
+    assert page.one("h1").text == "node-1 was probably stopped for 26 s"
+    assert page.one("p", class_="reason").text == "15 Jan, 08:00:01 to 08:00:27 UTC. Resolved."
     why = "The process of the leader probably ended, or its machine went down. The other members elected a new leader."
     assert page.one("p", class_="why").text == why
     assert section(page, "Impact on writes").one("b").text == "Possibly paused for up to 5.7 s."
@@ -152,19 +152,16 @@ def test_lowest_value_is_only_the_lowest_seen_if_data_is_missing(tmp_path: Path)
 def test_report_about_one_of_two_incidents_with_long_names(tmp_path: Path) -> None:
     run = read_run(RECORDINGS / f"killed-follower-and-slow-disk{SUFFIX}")
     seen = [replace(one, text=re.sub(r'"(n\d)"', r'"\1.eu-west-1.compute.internal"', one.text)) for one in run.product]
-    path = record(tmp_path / "two.helios", seen)
+    again = [replace(observation, received_ns=observation.received_ns + 600 * NS) for observation in seen]
+    path = record(tmp_path / "two.helios", seen, again)
     page = report(path)
     assert page.one("h1").text == "Writes were slow"
-    assert [one.one("h2").text.split(" for ")[0] for one in page.all("article")] == [
-        "n3 had a slow disk",
-        "n1 was stopped",
-    ]
+    title = re.compile("n3 had a slow disk.* n1 was stopped")
+    assert [bool(title.match(article.one("h2").text)) for article in page.all("article")] == [True, True]
     with opened(path) as reader:
-        key = next(
-            one.key for one in state_then(reader, run.truth.zero_ns + 30 * NS).open_incidents if one.cause == "stopped"
-        )
-    page = report(path, about=key)
-    assert page.one("h1").text.startswith("n1 was stopped for")
+        (first,) = state_then(reader, run.truth.zero_ns + 30 * NS).open_incidents
+    page = report(path, about=first.key)
+    assert title.match(page.one("h1").text)
     assert headings(page) == [*STORY, "Also in this range", *APPENDIX]
     assert page.one("div", class_="first").text.count("eu-west-1") == 1
 
@@ -244,13 +241,12 @@ def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path
     assert lanes(page)[-1].startswith("leader, term 6")
 
 
-def test_events_of_an_older_version_are_derived_again(stopped: Path, tmp_path: Path) -> None:
+def test_events_of_an_older_version_are_shown_as_recorded(stopped: Path, tmp_path: Path) -> None:
     old = tmp_path / "old.helios"
     old.write_bytes(stopped.read_bytes())
     with closing(sqlite3.connect(old)) as connection, connection:
         connection.execute("UPDATE run SET fold = 1")
-        connection.execute("DELETE FROM checkpoint")
-        connection.execute("DELETE FROM event")
+        connection.execute("UPDATE checkpoint SET fold = 1")
     before = old.read_bytes()
     page = report(old)
     assert page.one("div", class_="first").text == report(stopped).one("div", class_="first").text
