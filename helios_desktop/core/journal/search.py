@@ -327,10 +327,10 @@ def event_after(reader: JournalReader, first: int, event_filter: EventFilter) ->
     return next_of(Search(reader, event_filter), first - 1, 1)
 
 
-def event_before(reader: JournalReader, end: int, seq: int, event_filter: EventFilter) -> int | None:
-    """Return the last matching event below `end` that was reported before observation `seq`, None if there is none."""
+def event_before(reader: JournalReader, end: int, seq: int) -> int | None:
+    """Return the last event below `end` that was reported before observation `seq`, None if there is none."""
     before = end
-    while numbers := latest_events(reader, event_filter, _BACK_AT_ONCE, before):
+    while numbers := latest_events(reader, EventFilter(), _BACK_AT_ONCE, before):
         rows = reader.rows(numbers)
         for number in numbers:
             if number in rows and rows[number].seq < seq:

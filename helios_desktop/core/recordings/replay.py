@@ -19,7 +19,6 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import event_after, event_before
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.state_at import EmptyError, ReplayPosition, can_continue, position_at
@@ -35,8 +34,6 @@ _PER_TURN: Final = 100
 """After so many, the event loop gets a turn: a fold can take half a millisecond."""
 MAX_IDLE_NS: Final = 10_000_000_000
 """A longer period without observations is skipped, since a recording has at least one per second."""
-PROBLEMS: Final = EventFilter(severities=frozenset({Severity.CRITICAL}))
-ALL: Final = EventFilter()
 
 T = TypeVar("T")
 
@@ -147,17 +144,15 @@ class Replay:
                 await self._apply(move)
             return move is not None
 
-    async def step(self, forwards: bool, chosen: EventFilter = ALL) -> int | None:
-        """Go to the next or previous event that passes the filter. Return its number, None if there is none.
+    async def step(self, forwards: bool) -> int | None:
+        """Go to the next or previous event. Return its number, None if there is none.
 
         Events of one observation count as one step. Raises `sqlite3.Error`.
         """
 
         def find() -> tuple[int, _Move] | None:
             end, seq = self.log.end, self._seq
-            number = (
-                event_after(self._reader, end, chosen) if forwards else event_before(self._reader, end, seq, chosen)
-            )
+            number = event_after(self._reader, end, EventFilter()) if forwards else event_before(self._reader, end, seq)
             move = None if number is None else self._plan_move_to_event(number)
             return None if number is None or move is None else (number, move)
 

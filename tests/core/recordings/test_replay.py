@@ -12,8 +12,9 @@ from helios_desktop.core.journal.errors import Failure, is_damage
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind, Observation
-from helios_desktop.core.recordings.replay import ALL, PROBLEMS, Replay, open_replay
+from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.core.recordings.state_at import EmptyError
 from tests.qt.recordings import BETWEEN_S, FIRST_RUN_S, events_of, go_on, journal
 from tests.qt.scene import NS, START_S, Story
@@ -115,7 +116,7 @@ async def test_seek_to_an_event(replay: Replay) -> None:
 @pytest.mark.slow
 async def test_steps_visit_each_observation_with_events(replay: Replay) -> None:
     with JournalReader(replay.history) as reader:
-        rows = reader.rows(latest_events(reader, ALL, 1_000))
+        rows = reader.rows(latest_events(reader, EventFilter(), 1_000))
     instants = sorted({(row.seq, row.at_ns) for row in rows.values()})
     forward = [await replay.step(True) for _step in range(len(instants) + 1)]
     # The events of the first observation are already in the log.
@@ -127,17 +128,6 @@ async def test_steps_visit_each_observation_with_events(replay: Replay) -> None:
     while (number := await replay.step(False)) is not None:
         back.append(rows[number].at_ns)
     assert back == [at_ns for _seq, at_ns in instants][-2::-1]
-
-
-async def test_steps_respect_the_filter(replay: Replay) -> None:
-    reached = list[int]()
-    while (number := await replay.step(True, PROBLEMS)) is not None:
-        reached.append(number)
-    with JournalReader(replay.history) as reader:
-        rows = reader.rows(reached)
-    assert [rows[number].type for number in reached[:2]] == ["connection_lost", "leader_lost"]
-    assert await replay.step(False, PROBLEMS) == reached[-2]
-    assert replay.now_ns() == rows[reached[-2]].at_ns
 
 
 async def test_playing_ends_with_the_last_live_state(replay: Replay, story: Story) -> None:
