@@ -11,8 +11,6 @@ pytestmark = pytest.mark.slow
 
 TESTS: Final = Path(__file__).parents[1]
 LEAST_S: Final = 30
-MEASURES: Final = ("benchmarks", "gallery", "monkey")
-"""Programs that are no tests."""
 
 
 def short_limits(source: str) -> list[str]:
@@ -47,11 +45,7 @@ def _is_short(call: ast.Call) -> bool:
 def test_no_test_has_a_short_time_limit() -> None:
     sources = {path.relative_to(TESTS): path.read_text("utf-8") for path in TESTS.rglob("*.py")}
     assert Path("architecture", Path(__file__).name) in sources
-    found = {
-        str(path): limits
-        for path, source in sources.items()
-        if path.parts[0] not in MEASURES and (limits := short_limits(source))
-    }
+    found = {str(path): limits for path, source in sources.items() if (limits := short_limits(source))}
     assert found == {}
 
 

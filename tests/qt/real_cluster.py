@@ -69,7 +69,6 @@ class RealCluster:
         self.polled: frozenset[str] = frozenset()
         self.down: frozenset[str] = frozenset()
         self.term = 42
-        self._set_back: dict[str, int] = {}
         self._contact_s = dict.fromkeys(GATEWAYS, int(START_S))
         self._began_s = START_S - 88_200.0
         self._rng = random.Random(4)
@@ -120,11 +119,7 @@ class RealCluster:
 
     def commit_of(self, node: str) -> int:
         """What its commit index is now, give or take a few entries."""
-        return 104_000 + int(_ENTRIES_A_SECOND * (self.story.now_s - START_S)) - self._set_back.get(node, 0)
-
-    def set_back(self, node: str, commit: int) -> None:
-        """Let its commit index go on from there."""
-        self._set_back[node] = self.commit_of(node) - commit
+        return 104_000 + int(_ENTRIES_A_SECOND * (self.story.now_s - START_S))
 
     def data(self, node: str) -> dict[str, Any]:
         """A captured status of a leader or a follower, as this node would report it now."""

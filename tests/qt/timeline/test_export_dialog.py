@@ -35,7 +35,6 @@ from tests.qt.recordings import Until
 from tests.qt.scene import strict_tasks
 
 AT_NS = 1_700_000_000_000_000_000
-NBSP = "\N{NO-BREAK SPACE}"
 
 
 def event(number: int, event_type: str = "peer_change") -> Event:

@@ -6,7 +6,7 @@ from typing import Final
 import numpy as np
 import numpy.typing as npt
 from PySide6.QtCore import QPointF, QRectF, QSizeF
-from PySide6.QtGui import QColor, QFontMetrics, QImage
+from PySide6.QtGui import QFontMetrics, QImage
 from PySide6.QtWidgets import QLabel, QWidget
 
 from helios_desktop.qt.widgets.labels import ElidedLabel
@@ -29,12 +29,6 @@ def luminance(colours: npt.NDArray[np.float64]) -> npt.NDArray[np.float64]:
     linear = np.where(colours <= 0.04045, colours / 12.92, ((colours + 0.055) / 1.055) ** 2.4)
     light: npt.NDArray[np.float64] = linear @ np.array([0.2126, 0.7152, 0.0722])
     return light
-
-
-def ratio(one: QColor, other: QColor) -> float:
-    """Between 1 and 21."""
-    brighter, darker = sorted((float(luminance(_channels(one))), float(luminance(_channels(other)))), reverse=True)
-    return (brighter + 0.05) / (darker + 0.05)
 
 
 def faint(picture: QImage, root: QWidget, written: Sequence[Written]) -> list[str]:
@@ -81,7 +75,3 @@ def _pixels(picture: QImage) -> Pixels:
     rows = np.frombuffer(image.constBits(), np.uint8).reshape(image.height(), image.bytesPerLine())
     # The memory is the image's, which goes.
     return rows[:, : image.width() * 3].reshape(image.height(), image.width(), 3).copy()
-
-
-def _channels(colour: QColor) -> npt.NDArray[np.float64]:
-    return np.array([colour.redF(), colour.greenF(), colour.blueF()])

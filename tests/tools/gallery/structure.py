@@ -30,7 +30,6 @@ from helios_desktop.qt.widgets.labels import ElidedLabel
 from tests.tools.gallery.painted import Written
 from tests.tools.gallery.states import has_glyphs
 
-ELLIPSIS: Final = "…"
 _SLACK_PX: Final = 1
 """Sizes are whole pixels, advances are not."""
 _TOUCH_PX: Final = 3

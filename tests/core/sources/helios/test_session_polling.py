@@ -37,7 +37,6 @@ from tests.core.sources.helios.small_gateway import (
     watched,
 )
 
-STATUS_PATH: Final = RestCall.STATUS.value
 BODY: Final = '{"node":{"id":"node-1","state":"Leader","term":3}}\n'
 LATENCY: Final = frozenset({Latency})
 EVERYTHING: Final[frozenset[type[Body]]] = frozenset({Status, Latency, Uptime, UptimeHistory, Snapshot, CustomMetrics})
