@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import IO
 
 IS_FULL = bool(os.environ.get("HELIOS_HOSTILE"))
-"""`tests.tools attack-gateway`: every attack in its whole size. Without it each runs small, for `make test`."""
+"""`tests.tools attack-gateway`: every attack in its whole size. Without it each runs small, for `make check`."""
 _TOKEN_S = 600.0
 _QUICK = {
     # On a busy machine, a client of the suite may take more than a second from its connection to its first request.

@@ -46,7 +46,7 @@ class Layout:
     user:      how users are enabled: "password", "certificate" (its common name), or "" for not at all
     measured:  the members whose metrics can be reached
     is_alone:  the other members cannot be reached at all
-    is_quick:  it is part of `make test`
+    is_quick:  it is part of `make check`
     """
 
     name: str

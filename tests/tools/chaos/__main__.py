@@ -30,7 +30,7 @@ _NAMESPACES: Final = ("unshare", "--map-root-user", "--mount", "--net", "--pid",
 
 
 def _parse() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m tests.tools.chaos", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.tools chaos", description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=200, help="is rounded up to whole set-ups")
     parser.add_argument("--gateways", type=int, nargs="+", default=[1, 3], help="the set-ups have so many, in turn")

@@ -17,7 +17,7 @@ from tests.tools.lab.table import course, result_of, table, with_logs
 
 
 def _arguments() -> argparse.Namespace:
-    parser = argparse.ArgumentParser(prog="python -m tests.tools.lab", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.tools lab", description=__doc__)
     parser.add_argument("faults", nargs="*", metavar="FAULT", help=f"by default all: {', '.join(FAULTS)}")
     parser.add_argument("--jobs", type=int, default=4, metavar="N", help="faults at a time (default: 4)")
     parser.add_argument("--fault-s", type=float, default=FAULT_S, metavar="S", help=f"of a fault (default: {FAULT_S})")
@@ -26,7 +26,7 @@ def _arguments() -> argparse.Namespace:
     folders = parser.add_mutually_exclusive_group()
     folders.add_argument("--out", type=Path, metavar="DIR", help="for the runs (default: a new folder in build/lab)")
     folders.add_argument("--judge", type=Path, metavar="DIR", help="only judge the runs or recordings in this folder")
-    folders.add_argument("--keep", type=Path, metavar="DIR", help="judge these runs, and keep them for `make test`")
+    folders.add_argument("--keep", type=Path, metavar="DIR", help="judge these runs, and keep them for the tests")
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.faults if name not in FAULTS]:
         parser.error(f"there is no fault {unknown[0]}; --help lists them")

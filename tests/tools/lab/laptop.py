@@ -67,7 +67,7 @@ async def _visit(command: list[str], lab: Lab) -> int:
 
 def main() -> int:
     """Return the exit code of the command."""
-    parser = argparse.ArgumentParser(prog="python -m tests.tools.lab.laptop", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.tools ssh-shell", description=__doc__)
     parser.add_argument("--layout", choices=LAYOUTS, default="kubeadm")
     parser.add_argument("--out", type=Path, metavar="DIR", help="$LAB (default: a new folder in build/lab)")
     parser.add_argument("command", nargs=argparse.REMAINDER, help="by default a shell")

@@ -326,7 +326,7 @@ def _prove(folder: str, name: str, layout: str, calm_s: str) -> None:
 
 def main() -> int:
     """Print a line per proof and layout. Returns 1 if one has failed."""
-    parser = argparse.ArgumentParser(prog="python -m tests.tools.lab.proofs", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tests.tools check-ssh", description=__doc__)
     parser.add_argument("proofs", nargs="*", metavar="PROOF", help=f"by default all: {', '.join(PROOFS)}")
     parser.add_argument("--layout", choices=LAYOUTS, help="by default all")
     parser.add_argument("--jobs", type=int, default=2, metavar="N", help="proofs at a time (default: 2)")
