@@ -31,6 +31,7 @@ PROBE_PERIOD_S: Final = 0.5
 PROBE_TIMEOUT_S: Final = 5.0
 FAULT_S: Final = 40
 MAX_RUN_S: Final = 1500
+PROMETHEUS: Final = find_server("prometheus", "prometheus")
 Json = dict[str, Any]
 
 
@@ -42,7 +43,7 @@ def find_program(name: str) -> str:
 
 
 def has_prometheus() -> bool:
-    return bool(find_program("PROMETHEUS") and os.environ.get("PROMETHEUS_RULES"))
+    return bool(PROMETHEUS and os.environ.get("PROMETHEUS_RULES"))
 
 
 def b64(data: str | bytes) -> str:
@@ -339,7 +340,7 @@ class Lab:
         rules = str(Path(os.environ["PROMETHEUS_RULES"]).resolve())
         config = PRIVATE / "prometheus.yml"
         config.write_text(json.dumps({"global": times, "rule_files": [rules], "scrape_configs": [job]}))
-        command = [find_program("PROMETHEUS"), f"--config.file={config}", f"--storage.tsdb.path={PRIVATE}/tsdb"]
+        command = [PROMETHEUS, f"--config.file={config}", f"--storage.tsdb.path={PRIVATE}/tsdb"]
         self.spawn(MONITOR, command, "prometheus.log")
         self.background(self._read_alerts())
 
