@@ -55,7 +55,7 @@ TOOLS: Final = {
     "soak": Tool("Load the gateway for an hour, or HELIOS_SOAK_S.", _module("tests.e2e.attacks.soak")),
     "fuzz": Tool(
         "Run the property tests with 100 times the examples.",
-        _module("pytest", "--tier=all", "-m", "fuzz", "--timeout=1800"),
+        _module("pytest", "--tier=all", "-m", "fuzz or hypothesis", "--timeout=1800"),
         environment=(("HELIOS_FUZZ", "1"),),
     ),
     "monkey": Tool("Use the window at random while gateways fail. 10 min.", _module("tests.tools.monkey"), True),

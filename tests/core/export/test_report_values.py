@@ -45,6 +45,7 @@ def peak_bytes(path: Path, observations: int) -> int:
 
 
 @pytest.mark.slow
+@pytest.mark.fuzz
 def test_memory_use_does_not_grow_with_the_recording(tmp_path: Path) -> None:
     peak_bytes(tmp_path / "first.helios", 200)  # imports modules and loads the template
     many = 100_000 if IS_FUZZING else 5_000

@@ -76,6 +76,7 @@ def is_complete(journal: Path, since_ns: int) -> bool:
 
 
 @pytest.mark.parametrize("seed", [1])
+@pytest.mark.fuzz
 async def test_history_is_complete_after_any_process_was_killed(
     create_cluster: Callable[..., Cluster], tmp_path: Path, seed: int
 ) -> None:

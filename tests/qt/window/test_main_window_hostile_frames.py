@@ -39,6 +39,7 @@ def spoiled(message: Any, rng: random.Random) -> Any:
 
 
 @pytest.mark.slow
+@pytest.mark.fuzz
 @pytest.mark.parametrize("seed", range(50 if IS_FUZZING else 1))
 async def test_hostile_messages_do_not_break_any_panel(
     seed: int, qapp: QApplication, host: FakeHost, settings: QSettings, story: Story, captures: Path
