@@ -73,6 +73,10 @@ class Shell:
         if before is None and stdout is None:
             done = self._fork(arguments)
         else:
+            environment = self._environment()
+            if before is not None:
+                # It may limit the size of files, and then coverage.py fails when it saves its data.
+                environment.pop("COVERAGE_PROCESS_CONFIG", None)
             done = subprocess.run(
                 self._command(arguments),
                 stdin=subprocess.DEVNULL,
@@ -80,7 +84,7 @@ class Shell:
                 stderr=subprocess.PIPE,
                 text=True,
                 timeout=DEADLINE_S,
-                env=self._environment(),
+                env=environment,
                 preexec_fn=before,
             )
         assert "Traceback" not in done.stderr, done.stderr
