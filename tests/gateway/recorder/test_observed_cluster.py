@@ -188,7 +188,9 @@ async def test_client_without_a_node_follows_the_leader_through_a_complete_outag
         new = (await next_of(socket, "state_change", new_state="Leader"))["data"]
         assert new["node_id"] != old["node_id"]
         assert new["term"] > old["term"]
-        await next_of(socket, "status_update", node_id=new["node_id"], state="Leader")
+        # A follower can name the new leader before that one has reported its own role.
+        await next_of(socket, "status_update", node_id=new["node_id"])
+        await next_of(socket, "status", node_id=new["node_id"], state="Leader")
         for node in old["peers"]:
             await observed.nodes.apply(Stop(node))
         await next_of(socket, "state_change", old_state="Leader", new_state="Unknown", node_id=new["node_id"])

@@ -179,8 +179,8 @@ def clock() -> Clock:
 
 @pytest.fixture
 async def ours(clock: Clock) -> AsyncIterator[Gateway]:
-    """Sends only events, so that the test knows which messages arrive."""
-    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=clock)
+    """Sends only the events that the test publishes, because its simulation stands still."""
+    cluster = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=clock, speed=0)
     accounts = FixedAccounts({Account("admin", AccountRole.ADMIN): PASSWORD})
     gateway = Gateway({"": cluster}, GatewayOptions(accounts, port=0, limits=QUICK, now_ns=clock))
     async with gateway.serving():
