@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
 from helios_desktop.core.alerts.urgency import find_urgency
+from helios_desktop.core.cluster.health.lateness import news_since_ns
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.config.settings import AlertKind
@@ -49,7 +50,7 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     events: the events of the last tick, which contain the final causes of incidents
     """
     expected = [observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED]
-    missing = [observer for observer in expected if _is_missing(observer)]
+    missing = [observer for observer in expected if _is_missing(observer, state)]
     are_all_lost = len(missing) == len(expected)
     unknown: set[AlertKind] = set()
     if are_all_lost and (expected or not state.observers):
@@ -98,7 +99,7 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         rule = RULES.get(incident.cause)
         is_complete = health.writes is Writes.WORKING or (rule and rule.mentions_writes and incident.over_ns is None)
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
-        severity, due, named = find_urgency(incident, state.last_tick.received_ns if state.last_tick else 0)
+        severity, due, named = find_urgency(incident, news_since_ns(state))
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)
 
 
@@ -115,11 +116,12 @@ def is_reporting(observer: ObserverState) -> bool:
     )
 
 
-def _is_missing(observer: ObserverState) -> bool:
+def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
     """Return whether reports should arrive and do not. A server that never sent a status may have none to send."""
     if is_reporting(observer):
         return False
-    is_due = observer.traffic.topics[Topic.STATUS].requested and observer.freshness.last_status_ns is not None
+    last_ns = observer.freshness.last_status_ns
+    is_due = observer.traffic.topics[Topic.STATUS].requested and last_ns is not None and last_ns < news_since_ns(state)
     return observer.connection.phase not in RECEIVING or is_due
 
 

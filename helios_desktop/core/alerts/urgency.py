@@ -39,7 +39,7 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
             troubles.setdefault(_trouble(span), []).append(span)
     severity, due, named = Severity.NOTICE, set[str](), set[str]()
     for trouble, spans in troubles.items():
-        if all(span.last_ns != now_ns for span in spans):
+        if all(span.last_ns < now_ns for span in spans):
             continue
         if trouble == _SLOW:
             name, has_lasted = trouble, _is_slow_for_long(spans, now_ns)

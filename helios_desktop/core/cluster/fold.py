@@ -19,6 +19,7 @@ from typing import Any, Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster import view
+from helios_desktop.core.cluster.health.lateness import has_slept, track_lateness
 from helios_desktop.core.cluster.health.members import after_peer_change
 from helios_desktop.core.cluster.ingest import inferred_events
 from helios_desktop.core.cluster.ingest.connection_stats import (
@@ -82,9 +83,12 @@ class _Update(NamedTuple):
 
 def fold(state: ClusterState, observation: Observation) -> Step:
     """Apply one observation. The event of a message itself comes first, then the events that follow from it."""
-    state = replace(state, now_ns=observation.received_ns)
-    if observation.kind is Kind.TICK:
-        return _fold_tick(state, observation)
+    last_ns, is_tick = state.now_ns, observation.kind is Kind.TICK
+    state = track_lateness(state, observation.received_ns, is_tick=is_tick)
+    if is_tick:
+        state, missed = _fold_missed_tick(state, last_ns, observation)
+        state, found = _fold_tick(state, observation)
+        return state, missed + found
     try:
         change = connection_change(observation) if observation.kind is Kind.CONNECTION else None
     except DECODE_ERRORS:
@@ -333,6 +337,14 @@ def _remember(state: ClusterState, events: list[Event], observer: str, missing: 
         known = replace(known, traffic=replace(known.traffic, counters=counters))
         state = replace(state, observers={**state.observers, observer: known})
     return state, tuple(events)
+
+
+def _fold_missed_tick(state: ClusterState, last_ns: int, observation: Observation) -> Step:
+    """Judge the reports that arrived before a sleep as of `last_ns`. With late timers, no tick finds them valid."""
+    if state.last_tick is None or state.last_tick.received_ns >= last_ns or not has_slept(state, state.now_ns):
+        return state, ()
+    judged, events = view.update_view(replace(state, now_ns=last_ns), observation)
+    return replace(judged, now_ns=state.now_ns), tuple(events)
 
 
 def _fold_tick(state: ClusterState, observation: Observation) -> Step:

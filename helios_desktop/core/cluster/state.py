@@ -352,6 +352,7 @@ class ClusterState(Struct, frozen=True, gc=False):
     open_incidents:   the incidents that are not resolved yet
     recent_findings:  the last finding of each rule about each member, for `Facts.recent`
     last_tick:        ticks come once per second, so missing seconds mean that the monitor was suspended
+    late_ns:          when a tick was last late; last_sleep: the last time without ticks. See `lateness.py`
     logged_until_ns:  the time before this is known only from logs; None if the monitor did not begin with them
     """
 
@@ -375,6 +376,8 @@ class ClusterState(Struct, frozen=True, gc=False):
     recent_findings: tuple[Span, ...] = ()
     last_tick: Observation | None = None
     logged_until_ns: int | None = None
+    late_ns: int = 0
+    last_sleep: BlindSpan | None = None
 
     @property
     def server(self) -> str:

@@ -148,7 +148,9 @@ def _members_text(summary: RangeSummary) -> str:
     partly = [node for node in nodes if node not in steady and node not in never]
     reporting = {observer.node for session in summary.sessions for observer in session.end.observers.values()}
     wording = SOURCES[summary.end.source].wording
-    sentences = [wording.steady.format(members_text(steady, wording.steady_conjunction))] if steady else []
+    # Nothing is known about the gaps.
+    template = wording.steady.replace("throughout", "whenever observed") if _gaps_ns(summary) else wording.steady
+    sentences = [template.format(members_text(steady, wording.steady_conjunction))] if steady else []
     if partly:
         longest = age_text(max(_unknown_ns(summary, known_ns[node]) for node in partly))
         sentences.append(f"For up to {longest}, it is unknown whether {members_text(partly)} took part.")

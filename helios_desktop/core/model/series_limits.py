@@ -13,5 +13,7 @@ CHANGE_PAUSE_NS: Final = 20 * NS
 CRASH_LOOP_NS: Final = 300 * NS
 CRASH_LOOP_RESTARTS: Final = 3
 """This many restarts of a member within `CRASH_LOOP_NS` are a crash loop. Our choice: maintenance needs fewer."""
+IN_TURN_RESTARTS: Final = 2
+"""This many are enough if another member has as many, at other times. A rolling restart has one per member."""
 FLAPPING_NS: Final = 60 * NS
 FLAPPING_ELECTIONS: Final = 3

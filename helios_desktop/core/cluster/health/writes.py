@@ -14,6 +14,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
 from helios_desktop.core.cluster.health.round_trips import (
     Interval,
@@ -26,7 +27,7 @@ from helios_desktop.core.cluster.state import MAX_SPANS, ObserverState, Rise, Wr
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import MemberHealth, Writes
 from helios_desktop.core.model.incident import Outage
-from helios_desktop.core.model.report import MemberStatus, Role, Sourced
+from helios_desktop.core.model.report import Measurement, MemberStatus, Role, Sourced
 from helios_desktop.core.model.timestamps import NS
 
 _JITTER_NS: Final = NS // 5  # our choice: statuses do not arrive exactly one period apart
@@ -45,11 +46,14 @@ _REQUEST_TIMEOUT_NS: Final = 8 * NS  # etcd's default of 7 s (`ServerConfig.ReqT
 _MIN_BACKLOG: Final = 5
 """Fewer entries are only in flight. Our choice, fitted to runs with faults."""
 _MIN_WAITING: Final = 3  # our choice: fewer pending writes are only in flight
+_IN_FLIGHT_S: Final = 0.1  # our choice: several times what a write takes on cloud disks
+_STARTUP_NS: Final = 15 * NS  # our choice: a new process opens its data and takes part in an election within this time
 _MOSTLY: Final = 0.5  # our choice: a link is late if at least half of the requests fail
 _SLOW_WAIT_S: Final = 0.5  # our choice: a healthy write takes milliseconds
 BEYOND_DISTANCE_MS: Final = 500
 """No distance explains such a round trip. etcd's documentation gives 400 ms for the longest way around the world."""
 SLOW_SYNC_MS: Final = 250.0  # our choice for the mean WAL sync, fitted to runs with slow disks
+HICCUP_MS: Final = 2_000  # our choice: cloud disks stall for a second on any ordinary day
 STARVED_MS: Final = 125.0  # our choice: in our runs, members that lacked CPU time responded in 0.2 to 0.6 s
 
 
@@ -108,6 +112,16 @@ def _span_ns(statuses: Sequence[MemberStatus]) -> int:
     return abs(statuses[0].at_ns - statuses[-1].at_ns) + _JITTER_NS if statuses else 0
 
 
+def _was_late(evidence: Evidence) -> bool:
+    """Return whether the monitor was late while it measured the last delays and timeouts."""
+    return evidence.now_ns - evidence.state.late_ns <= evidence.paced(_WARM_UP_NS)
+
+
+def _stood_ns(evidence: Evidence, standing: Sequence[MemberStatus]) -> int:
+    """Return for how long a value has stood. A late monitor can have read the newest status long after it was sent."""
+    return standing[0].after_ns - standing[-1].at_ns if standing and _was_late(evidence) else _span_ns(standing)
+
+
 def _applied_per_s(statuses: Sequence[MemberStatus]) -> float:
     applied = (statuses[-1].applied_index or 0) - (statuses[0].applied_index or 0) if statuses else 0
     return applied * NS / max(NS, _span_ns(statuses))
@@ -127,13 +141,13 @@ def is_behind(evidence: Evidence, node: str) -> bool:
 def is_starved(evidence: Evidence, node: str) -> bool:
     """Return whether a member's status and metrics are both slow. A slow disk or an overload delays only one of them.
 
-    A monitor that is busy itself gets all responses late, so a small delay only counts beyond that of the others.
+    A delay that all members share can be that of the monitor's link, as far as distance can explain it.
     """
     delays_ms = _delays_ms(evidence, node)
-    if delays_ms is None or min(delays_ms) < STARVED_MS:
+    if delays_ms is None or min(delays_ms) < STARVED_MS or _was_late(evidence):
         return False
     others = [max(found) for other in evidence.valid if other != node and (found := _delays_ms(evidence, other))]
-    return min(delays_ms) >= STARVED_MS + min([STARVED_MS, *others])
+    return min(delays_ms) >= STARVED_MS + min([BEYOND_DISTANCE_MS, *others])
 
 
 def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
@@ -144,10 +158,17 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
     return (median_low(statuses), median_low(measurements)) if len(statuses) == 6 and len(measurements) == 3 else None
 
 
-def has_slow_syncs(evidence: Evidence, node: str) -> bool:
-    """Return whether a member's last syncs to the disk took so long that each write waits."""
-    found = [measurement.sync_ms for measurement in evidence.measurements(node)[-2:] if measurement.sync_ms is not None]
-    return bool(found) and found[-1] >= SLOW_SYNC_MS
+def _lately(evidence: Evidence, node: str) -> list[Measurement]:
+    """Return the measurements of the time in which a write either succeeds or fails."""
+    since_ns = evidence.now_ns - evidence.paced(_REQUEST_TIMEOUT_NS)
+    return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
+
+
+def _has_slow_syncs(evidence: Evidence, node: str) -> bool:
+    """Return whether a member's last syncs took so long that each write waits, and longer than a hiccup in total."""
+    synced = (measurement for measurement in reversed(_lately(evidence, node)) if measurement.syncs)
+    slow = takewhile(lambda measurement: (measurement.sync_ms or 0) >= SLOW_SYNC_MS, synced)
+    return sum(measurement.syncs * (measurement.sync_ms or 0) for measurement in slow) > HICCUP_MS
 
 
 def piles_up(evidence: Evidence, node: str) -> bool:
@@ -185,10 +206,15 @@ def _twice(evidence: Evidence, node: str, field: str) -> bool:
 
 
 def _keeps_failing(evidence: Evidence, node: str) -> bool:
-    """Return whether writes fail, and not only the last ones from before a repair."""
-    last = evidence.measurements(node)[-2:]
-    # One fewer can be chance, unless it was the last one.
-    return _twice(evidence, node, "failed") and last[1].pending >= last[0].pending - bool(last[1].pending)
+    """Return whether writes wait and fail, and not only the last ones from before a repair.
+
+    etcd also counts a write as failed if its client cancels it, however soon.
+    """
+    if not _twice(evidence, node, "failed"):
+        return False
+    before, last = (measurement.pending for measurement in evidence.measurements(node)[-2:])
+    in_flight = max(1, _IN_FLIGHT_S * _applied_per_s(_statuses(evidence, node)))
+    return min(before, last) > in_flight and last >= before - 1  # one fewer can be chance
 
 
 def _why_blocked(evidence: Evidence, node: str) -> str:
@@ -199,7 +225,7 @@ def _why_blocked(evidence: Evidence, node: str) -> str:
         return "is stopped"
     measurements = evidence.measurements(node)
     if observer.report.timed_out is not None and measurements and not measurements[-1].is_at_file_limit:
-        return "does not answer requests"
+        return "" if _was_late(evidence) and not _twice(evidence, node, "pending") else "does not answer requests"
     if evidence.has_no_leader(node):
         # Waiting is only useful if the end of a normal election would be reported meanwhile.
         can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
@@ -208,7 +234,7 @@ def _why_blocked(evidence: Evidence, node: str) -> str:
     if _is_stuck_leader(evidence, node):
         return "commits nothing, although writes are pending"
     standing = _standing(statuses, "applied_index")
-    if _span_ns(standing) < blocked_ns:
+    if _stood_ns(evidence, standing) < blocked_ns:
         return ""
     if (standing[0].unapplied and standing[1].unapplied) or _twice(evidence, node, "pending"):
         return "applies nothing, although writes are pending"
@@ -230,7 +256,9 @@ def _is_stuck_leader(evidence: Evidence, node: str) -> bool:
     if standing[0].log_end is not None and standing[0].log_end < commit_index:
         return True
     waiting = list(takewhile(lambda status: (status.log_end or 0) > commit_index, standing))
-    return _span_ns(standing if _twice(evidence, node, "pending") else waiting) >= evidence.paced(_STOPPED_NS)
+    return _stood_ns(evidence, standing if _twice(evidence, node, "pending") else waiting) >= evidence.paced(
+        _STOPPED_NS
+    )
 
 
 def _has_waiting(evidence: Evidence, node: str) -> bool:
@@ -262,7 +290,9 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     leaders = [leadership.leader] if leadership.leader else claimants
     is_led = leadership.exists and all(evidence.has_majority(node) is not False for node in leaders)
     is_calm = is_led and not blocked.keys() & active
-    if quiet_ns <= period_ns * bool(is_led) + evidence.paced(2 * NS):
+    # While a member waits for a slow disk, its status is late too, so that the time of a write stays unknown.
+    is_syncing = is_calm and active and all(_has_slow_syncs(evidence, node) for node in active)
+    if is_syncing or quiet_ns <= period_ns * bool(is_led) + evidence.paced(2 * NS):
         troubled = _find_troubled(evidence, leadership, [node for node in active if node in evidence.voters], blocked)
         if not troubled and leadership.leader and _is_majority_late(evidence, leadership.leader, members):
             troubled = (leadership.leader,)
@@ -297,6 +327,8 @@ def _judge_stopped(
     latest = max(filter(None, map(evidence.status, evidence.valid)), key=lambda status: status.at_ns, default=None)
     if latest is not None and latest.alarms:
         return replace(stopped, text="Writes are refused.", is_refused=True)
+    if _may_be_slow(evidence):
+        return None
     leader = leadership.leader or ""
     if leadership.gets_no_responses or (_is_stuck_leader(evidence, leader) and evidence.has_majority(leader)):
         return stopped
@@ -312,6 +344,18 @@ def _judge_stopped(
         return stopped if is_proved else None
     text = "Writes are stopped, unless the other members have a quorum."
     return WriteVerdict(Writes.UNKNOWN, text, blocked, is_blocked_here=True)
+
+
+def _may_be_slow(evidence: Evidence) -> bool:
+    """Return whether the writes that wait can still succeed: none has failed, and disks finish or only a few wait."""
+    lately = [found for node in evidence.voters if (found := _lately(evidence, node))]
+    has_failed = any(measurement.failed for found in lately for measurement in found)
+    if has_failed or any(map(evidence.has_no_leader, evidence.valid)):
+        return False
+    if evidence.lacks_quorum_without(sum(_has_slow_syncs(evidence, node) for node in evidence.voters)):
+        return True
+    has_begun = any(found[-1].pending and not (found[0].pending and found[0].since_ns) for found in lately)
+    return has_begun and sum(found[-1].pending for found in lately) < _MIN_WAITING
 
 
 def _is_history_outdated(evidence: Evidence, blocked: Mapping[str, str]) -> bool:
@@ -369,7 +413,7 @@ def _find_troubled(
     if leadership.leader is not None and is_starved(evidence, leadership.leader):
         return (leadership.leader,)
     free = [node for node in active if node not in blocked] or active
-    if free and all(is_behind(evidence, node) or has_slow_syncs(evidence, node) for node in free):
+    if free and all(is_behind(evidence, node) or _has_slow_syncs(evidence, node) for node in free):
         return tuple(free)
     outages = evidence.state.outages
     if outages and evidence.now_ns - (outages[-1].ended_ns or evidence.now_ns) < evidence.paced(_REQUEST_TIMEOUT_NS):
@@ -396,7 +440,7 @@ def update_outages(
 
     `is_elected`: an election has just ended, so there was an outage, however short.
     """
-    outages = evidence.state.outages
+    outages = _with_restarts(evidence, _after_blindness(evidence))
     is_down = verdict.writes is Writes.STOPPED or verdict.is_blocked_here or leadership.exists is False
     is_leaderless = is_elected or (
         is_down and not leadership.exists and any(map(evidence.has_no_leader, evidence.valid))
@@ -421,6 +465,46 @@ def update_outages(
     elif not _is_crawling(outage, evidence):
         outage = _end_outage(outage, evidence, leadership, verdict)
     return (*outages[1 - MAX_SPANS :], replace(outage, is_leaderless=outage.is_leaderless or is_leaderless))
+
+
+def _after_blindness(evidence: Evidence) -> tuple[Outage, ...]:
+    """Return the outages, with the last one ended if writes were applied while the monitor saw no member."""
+    state, outages = evidence.state, evidence.state.outages
+    if outages and outages[-1].ended_ns is None and state.blind_spans:
+        seen_ns = state.blind_spans[-1].until_ns or 0
+        if outages[-1].began_ns[1] < seen_ns == state.writes.since_ns and not outages[-1].is_refused:
+            return (*outages[:-1], replace(outages[-1], ended_ns=seen_ns))
+    return outages
+
+
+def _with_restarts(evidence: Evidence, outages: tuple[Outage, ...]) -> tuple[Outage, ...]:
+    """Apply what restarts prove: that the missing members had no quorum, or that all were down while none responded."""
+    state, last = evidence.state, next(reversed(outages), None)
+    if not state.changes or (last is not None and last.ended_ns is None):
+        return outages
+    blind = next(reversed(state.blind_spans), None)
+    if blind and blind.until_ns and (last is None or (last.ended_ns or 0) < blind.since_ns):
+        starts = _starts_ns(evidence, blind.since_ns, blind.until_ns)
+        if starts and evidence.lacks_quorum_without(len(starts)) and not has_slept(state, blind.since_ns):
+            margin_ns = evidence.capabilities.status_period_ns + _JITTER_NS
+            lasted_ns = min(blind.until_ns, *starts.values()) - NS  # an uptime has whole seconds
+            return (*outages, Outage((blind.since_ns - margin_ns, blind.since_ns + margin_ns), lasted_ns))
+    if last is not None and not last.is_proved and (starts := _starts_ns(evidence, last.began_ns[1], last.lasted_ns)):
+        observed = {node for node in evidence.voters if evidence.is_running(node, last.began_ns[1])}
+        if evidence.lacks_quorum_without(len(observed | starts.keys())):
+            return (*outages[:-1], replace(last, is_proved=True))
+    return outages
+
+
+def _starts_ns(evidence: Evidence, since_ns: int, until_ns: int) -> dict[str, int]:
+    """Return the start of each voter whose old process was last seen before a period, and that started at its end."""
+    found = {}
+    for change in evidence.state.changes:
+        started = evidence.observers[change.node].report.started_ns if change.node in evidence.observers else None
+        was_gone = change.kind == "restarted" and change.after_ns <= since_ns + evidence.paced(_BLOCKED_NS)
+        if was_gone and started and max(since_ns, until_ns - _STARTUP_NS) <= started.value <= change.at_ns:
+            found[change.node] = started.value
+    return {node: at_ns for node, at_ns in found.items() if node in evidence.voters}
 
 
 def _leaderless_until_ns(evidence: Evidence) -> int:
@@ -449,6 +533,11 @@ def _is_crawling(outage: Outage, evidence: Evidence) -> bool:
     return outage.is_unapplied and all(map(crawls, evidence.valid))
 
 
+def _has_missed_writes(evidence: Evidence, since_ns: int) -> bool:
+    """Return whether writes were applied since then at an unknown time, such as while the monitor slept."""
+    return evidence.state.writes.since_ns > since_ns
+
+
 def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
     """Return an outage that begins at the last proof that writes worked, or at the last write of a busy cluster."""
     state, now_ns = evidence.state, evidence.now_ns
@@ -459,7 +548,8 @@ def _begin_outage(evidence: Evidence, *, is_leaderless: bool) -> Outage:
     if len(rises) > 3 and all(after.at_ns - before.at_ns <= busy_gap_ns for before, after in pairwise(rises[-4:])):
         # A majority still responds while writes are stalled, so that proves nothing then.
         worked_ns = state.writes.led_ns if is_leaderless else now_ns - 3 * evidence.paced(_BLOCKED_NS)
-        if worked_ns - rises[-1].at_ns <= evidence.paced(_BLOCKED_NS) and rises[-1].at_ns >= ended_ns:
+        is_last = rises[-1].at_ns >= ended_ns and not _has_missed_writes(evidence, rises[-1].at_ns)
+        if worked_ns - rises[-1].at_ns <= evidence.paced(_BLOCKED_NS) and is_last:
             return Outage((rises[-1].after_ns, rises[-1].at_ns), rises[-1].at_ns)
     after_ns = max(rises[-1].after_ns if rises else 0, state.writes.led_ns if is_leaderless else 0)
     # A monitor that has just connected cannot know whether writes were stalled already.
@@ -475,7 +565,8 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
     after_ns = max(outage.lasted_ns + evidence.capabilities.status_period_ns // 4, outage.began_ns[1])
     rise = next((rise for rise in rises if rise.at_ns > after_ns), None)
     if rise is not None and leadership.exists:
-        lasted_ns = max(outage.lasted_ns, rise.after_ns if was_busy else 0)
+        is_first = was_busy and not _has_missed_writes(evidence, outage.began_ns[1])
+        lasted_ns = max(outage.lasted_ns, rise.after_ns if is_first else 0)
         return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)
     can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked
     has_leader_again = can_lead and (outage.is_leaderless or outage.lasted_ns == evidence.now_ns)

@@ -60,14 +60,11 @@ def _continued(incident: Incident, tick: Tick) -> Incident:
         return replace(incident, is_closed=True)  # from the checkpoint of another version
     latest = {outage_key(outage): outage for outage in tick.facts.state.outages[-_MAX_OUTAGES:]}
     has_outage = any(outage.ended_ns is None and outage_key(outage) in latest for outage in incident.outages)
+    # Restarts can prove an outage after its end.
+    incident = replace(incident, outages=tuple(latest.get(outage_key(outage), outage) for outage in incident.outages))
     if not (has_outage or any(span.is_open for span in incident.spans)):
         return replace(incident, is_closed=tick.now_ns - incident.active_ns >= CALM_NS)
-    return replace(
-        incident,
-        active_ns=tick.now_ns,
-        spans=tuple(map(tick.continued, incident.spans)),
-        outages=tuple(latest.get(outage_key(outage), outage) for outage in incident.outages),
-    )
+    return replace(incident, active_ns=tick.now_ns, spans=tuple(map(tick.continued, incident.spans)))
 
 
 def _find_home(incidents: Sequence[Incident], topic: str, node: str, now_ns: int) -> int | None:

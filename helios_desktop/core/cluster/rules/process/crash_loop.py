@@ -1,5 +1,6 @@
 """A member was restarted three times within 5 min, and never ran for more than 2 min in between.
 
+Twice is enough if members take turns, which a single rolling restart does not explain.
 Only its log shows how a process ended. There, a clean shutdown does not count; without it, the cause is probable.
 """
 
@@ -11,7 +12,12 @@ from helios_desktop.core.cluster.rules.lost_members import changes
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.cluster.state import MemberChange
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.series_limits import CRASH_LOOP_NS, CRASH_LOOP_RESTARTS, RESTART_PAUSE_NS
+from helios_desktop.core.model.series_limits import (
+    CRASH_LOOP_NS,
+    CRASH_LOOP_RESTARTS,
+    IN_TURN_RESTARTS,
+    RESTART_PAUSE_NS,
+)
 from helios_desktop.core.model.timestamps import NS
 
 _STEADY_NS: Final = 20 * NS
@@ -20,13 +26,17 @@ within `RESTART_PAUSE_NS`."""
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
+    series = {node: _last_series(changes(facts, "restarted", CRASH_LOOP_NS, node)) for node in facts.members}
+    repeats = [restarts[-1] for restarts in series.values() if len(restarts) >= IN_TURN_RESTARTS]
+    is_in_turn = any(earlier.at_ns < later.after_ns for earlier in repeats for later in repeats)
+    needed = IN_TURN_RESTARTS if is_in_turn else CRASH_LOOP_RESTARTS
     for node, member in facts.members.items():
-        restarts = _last_series(changes(facts, "restarted", CRASH_LOOP_NS, node))
-        if len(restarts) < CRASH_LOOP_RESTARTS:
+        restarts = series[node]
+        if len(restarts) < needed:
             continue
         first, last = restarts[0], restarts[-1]
         interval_ns = (last.at_ns - first.at_ns) // (len(restarts) - 1)
-        enough_until_ns = restarts[-CRASH_LOOP_RESTARTS].at_ns + CRASH_LOOP_NS
+        enough_until_ns = restarts[-needed].at_ns + CRASH_LOOP_NS
         lingers_ns = min(max(_STEADY_NS, 2 * interval_ns), RESTART_PAUSE_NS, enough_until_ns - last.at_ns)
         is_down_again = member.is_lost and (member.since_ns or facts.now_ns) - last.at_ns <= RESTART_PAUSE_NS
         if is_down_again or facts.now_ns - last.at_ns < lingers_ns:

@@ -1,11 +1,16 @@
-"""At least three recent writes to a member's disk, and 1 % of them, took over 128 ms (WAL) or 256 ms (database)."""
+"""A member's disk is slow in three measurements in a row, or in two with over 2 s of syncs. A hiccup is shorter.
+
+It is slow if WAL fsyncs take 50 ms on average, or if a quarter of the writes take over 128 ms (WAL) or 256 ms
+(database). 1 % of the writes are enough if that goes on for half a minute.
+"""
 
 from collections.abc import Iterator
+from itertools import groupby
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.writes import STARVED_MS, has_slow_syncs, is_starved
+from helios_desktop.core.cluster.health.writes import HICCUP_MS, STARVED_MS, is_starved
 from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, per_second, start_ns
@@ -13,12 +18,17 @@ from helios_desktop.core.cluster.rules.rule import ON_HOST, STALLS, Graph, Rule,
 from helios_desktop.core.model.formatting import age_text, count_text, latency_text, two_digits
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.report import DiskWrites, MemberReport
+from helios_desktop.core.model.report import DiskWrites, Measurement, MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
-MIN_SLOW_WRITES: Final = 3
-"""Our choice: a single slow write can also come from a process that was frozen."""
+_WAL: Final = "WAL fsync"
+_SLOW_MEAN_MS: Final = 50
+"""Our choice: five times what etcd recommends for the 99th percentile. Cloud disks take 10 to 15 ms."""
+_IN_A_ROW: Final = 3
+"""A hiccup of a second can fall into two measurements."""
+_MOST_MEASUREMENTS: Final = 12
+"""Of the 16 that are kept. Our choice: a hiccup every 10 s falls into at most 8."""
 _LASTS_NS: Final = 8 * NS
 """A disk is no longer slow after this time of fast writes. Our choice, so that the finding does not flap."""
 
@@ -26,10 +36,27 @@ _LASTS_NS: Final = 8 * NS
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
         if not is_starved(facts.evidence, node):
-            names = dict.fromkeys(
-                writes.name for measurement in report.measurements for writes in measurement.writes if writes.slow
-            )
+            names = dict.fromkeys(writes.name for measurement in report.measurements for writes in measurement.writes)
             yield from list(filter(None, (_slow_writes(facts, node, report, name) for name in names)))[:1]
+
+
+def _is_slow(measurement: Measurement, writes: DiskWrites) -> bool:
+    return 4 * writes.slow >= writes.stats.count or (
+        writes.name == _WAL and (measurement.sync_ms or 0) >= _SLOW_MEAN_MS
+    )
+
+
+def _last_slow_period(found: list[tuple[Measurement, DiskWrites]]) -> list[tuple[Measurement, DiskWrites]]:
+    """Return the last slow measurements that are more than a hiccup."""
+    # etcd's documentation recommends watching the 99th percentile.
+    tails = [(measurement, writes) for measurement, writes in found if 100 * writes.slow >= writes.stats.count]
+    periods = [tails] if len(tails) >= _MOST_MEASUREMENTS else []
+    for row in (list(row) for is_slow, row in groupby(found, lambda pair: _is_slow(*pair)) if is_slow):
+        synced_ms = sum(measurement.syncs * (measurement.sync_ms or 0) for measurement, _writes in row)
+        # A single slow write can also come from a process that was frozen.
+        if len(row) >= _IN_A_ROW or (len(row) > 1 and synced_ms > HICCUP_MS):
+            periods.append(row)
+    return max(periods, key=lambda period: period[-1][0].at_ns, default=[])
 
 
 def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Finding | None:
@@ -39,17 +66,12 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
         for writes in measurement.writes
         if writes.name == name
     ]
-    slow = [(measurement, writes) for measurement, writes in found if writes.slow]
-    count = sum(writes.slow for _one, writes in slow)
-    # If each sync takes seconds, the third one would come too late.
-    needed = 2 if len(slow) > 1 and has_slow_syncs(facts.evidence, node) else MIN_SLOW_WRITES
-    total = sum(writes.stats.count for _one, writes in found)
-    # At least 1 % must be slow, because etcd's documentation recommends watching the 99th percentile.
-    if count < needed or 100 * count < total:
+    slow = _last_slow_period(found)
+    if not slow or found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.recent(node, "slow_disk") else 0):
         return None
-    if found[-1][0].at_ns - slow[-1][0].at_ns > (_LASTS_NS if facts.recent(node, "slow_disk") else 0):
-        return None
-    p99_ms = max(_p99_ms(writes) for _one, writes in slow)
+    count = sum(writes.slow for _measurement, writes in found)
+    total = sum(writes.stats.count for _measurement, writes in found)
+    p99_ms = max(_p99_ms(writes) for _measurement, writes in slow)
     # A histogram only has the limits of its buckets, and the estimate is close to the upper one.
     p99, recommended = f"up to {latency_text(two_digits(p99_ms))}", latency_text(slow[0][1].recommended_ms)
     text = f"The disk of {node} is slow: p99 {name} {p99}; it should be below {recommended}."
@@ -63,7 +85,7 @@ def _slow_writes(facts: Facts, node: str, report: MemberReport, name: str) -> Fi
         graph=name.lower().replace(" ", "_"),
     )
     shown = f"{count_text(count)} of its {count_text(total)} {name}s within {within} are slow."
-    clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=float(count))]
+    clues = [clue, replace(clue, kind=f"{clue.kind}:count", text=shown, value=float(count))] if count else [clue]
     if late := sum(measurement.late_heartbeats for measurement in report.measurements):
         text += f" It sent {plural(late, 'heartbeat')} late."
         shown, mark = f"It sent {plural(late, 'heartbeat')} late within {within}.", "First late heartbeats"
@@ -147,7 +169,7 @@ RULE = Rule(
         ),
     ),
     graphs=(
-        _graph("wal_fsync", "WAL fsync", "its log", 128),
+        _graph("wal_fsync", _WAL, "its log", 128),
         _graph("backend_commit", "backend commit", "its database", 256),
         Graph(
             "late_heartbeats",

@@ -11,6 +11,7 @@ from helios_desktop.core.model.series_limits import (
     CRASH_LOOP_RESTARTS,
     FLAPPING_ELECTIONS,
     FLAPPING_NS,
+    IN_TURN_RESTARTS,
     PLANNED_NS,
     RESTART_PAUSE_NS,
 )
@@ -73,17 +74,25 @@ def _has_lost_quorum(reign: Reign) -> bool:
 
 def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     """Yield the crash loops."""
-    for member, own in stops.by_member.items():
-        crashes = (stop for stop in own if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop)))
-        for series in _loops(past, crashes):
+    crashes = {
+        member: [stop for stop in own if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop))]
+        for member, own in stops.by_member.items()
+    }
+    repeats = {member: list(_loops(past, own, IN_TURN_RESTARTS)) for member, own in crashes.items()}
+    for member, own in crashes.items():
+        others = [series for other, found in repeats.items() if other != member for series in found]
+        in_turn = [series for series in repeats[member] if any(_take_turns(series, other) for other in others)]
+        taken = {fault.since_ns for series in in_turn for fault in series}
+        alone = [series for series in _loops(past, own, CRASH_LOOP_RESTARTS) if series[0].since_ns not in taken]
+        for series in (*in_turn, *alone):
             count = sum(fault.until_ns is not None for fault in series)
-            if count >= CRASH_LOOP_RESTARTS:
+            if count >= (IN_TURN_RESTARTS if series[0].since_ns in taken else CRASH_LOOP_RESTARTS):
                 yield replace(
                     series[0],
                     cause="crash_loop",
                     until_ns=series[-1].until_ns,
                     text=f"{past.name(member)} was restarted {count} times. {series[-1].text}",
-                    lines=tuple(fault.lines[0] for fault in (series[-1], *series[:2])),
+                    lines=tuple(fault.lines[0] for fault in (series[-1], *series[:-1][:2])),
                     is_lost=False,
                     is_probable=all(fault.is_probable for fault in series),
                     detail=f"{count} restarts",
@@ -91,13 +100,19 @@ def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
                 )
 
 
-def _loops(past: ClusterPast, crashes: Iterable[Downtime]) -> Iterator[Sequence[LoggedFault]]:
+def _take_turns(first: Sequence[LoggedFault], second: Sequence[LoggedFault]) -> bool:
+    """Return whether two series of crashes are close together, and do not end with a common stop."""
+    first, second = sorted((first, second), key=lambda series: series[-1].since_ns)
+    return second[0].since_ns - RESTART_PAUSE_NS <= (first[-1].until_ns or NEVER) < second[-1].since_ns
+
+
+def _loops(past: ClusterPast, crashes: Iterable[Downtime], restarts: int) -> Iterator[Sequence[LoggedFault]]:
     """Yield the series of crashes whose restarts are close together, without a long run in between."""
     for row in in_series(
         crashes, lambda downtime, following: following.since_ns - downtime.until_ns <= RESTART_PAUSE_NS
     ):
         faults = [stop.fault(past) for stop in row]
-        yield from _bursts(faults, CRASH_LOOP_RESTARTS, CRASH_LOOP_NS, lambda fault: fault.until_ns or fault.since_ns)
+        yield from _bursts(faults, restarts, CRASH_LOOP_NS, lambda fault: fault.until_ns or fault.since_ns)
 
 
 def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> bool:

@@ -1,0 +1,40 @@
+"""Was the monitor itself late? Its ticks show that. A delay or a timeout that it measured then proves nothing."""
+
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.state import MAX_SPANS, STALE_AFTER_NS, BlindSpan, ClusterState
+from helios_desktop.core.model.timestamps import NS
+
+_LATE_NS: Final = NS + NS // 8
+"""Ticks are a second apart. The rest is the shortest delay for which a member is blamed."""
+_ASLEEP_NS: Final = 3 * NS
+"""A status of etcd can arrive and expire between two ticks that are this far apart."""
+_NAP_NS: Final = 30 * NS
+"""What was found before a longer sleep is no news. Our choice: three times the delay of timers under App Nap."""
+
+
+def track_lateness(state: ClusterState, now_ns: int, *, is_tick: bool) -> ClusterState:
+    """Return the state at the time of the next observation."""
+    last_ns, state = state.now_ns, replace(state, now_ns=now_ns)
+    if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS or state.has_hindsight:
+        return state
+    state, tick_ns, spans = replace(state, late_ns=now_ns), state.last_tick.received_ns, state.blind_spans
+    if is_tick:
+        return replace(state, last_sleep=BlindSpan(tick_ns, now_ns)) if now_ns - tick_ns > _ASLEEP_NS else state
+    # After a sleep, a status can arrive before the tick that would have found the last status stale.
+    if now_ns - last_ns > STALE_AFTER_NS and not (spans and spans[-1].until_ns is None):
+        return replace(state, blind_spans=(*spans[1 - MAX_SPANS :], BlindSpan(last_ns)))
+    return state
+
+
+def has_slept(state: ClusterState, since_ns: int) -> bool:
+    """Return whether the monitor has woken up at this time or later."""
+    return state.last_sleep is not None and (state.last_sleep.until_ns or 0) >= since_ns
+
+
+def news_since_ns(state: ClusterState) -> int:
+    """Return since when a finding or a status counts as one of the last tick. A late tick stands for those missed."""
+    tick_ns, sleep = state.last_tick.received_ns if state.last_tick else 0, state.last_sleep
+    return sleep.since_ns + 1 if sleep and sleep.until_ns == tick_ns <= sleep.since_ns + _NAP_NS else tick_ns
