@@ -122,14 +122,18 @@ class PolledCluster(Scene):
         for _second in range(seconds):
             self.now_ns += NS // 2
             self.load.index += self.load.per_second
-            for member in self.members.values():
-                if member.responds and self.epochs.get(f"{member.name}:1"):
-                    self._respond_status(member)
-                    if self._seconds % 2 == 0:
-                        self.respond(member.name, METRICS, msgspec.to_builtins(self._scrape(member)))
+            self.poll()
             self._seconds += 1
             self.now_ns += NS // 2
             self.tick()
+
+    def poll(self) -> None:
+        """Let the members respond once."""
+        for member in self.members.values():
+            if member.responds and self.epochs.get(f"{member.name}:1"):
+                self._respond_status(member)
+                if self._seconds % 2 == 0:
+                    self.respond(member.name, METRICS, msgspec.to_builtins(self._scrape(member)))
 
     def hurry(self, seconds: int) -> None:
         """Let that time pass, with responses only in its last two seconds. That is faster than `run`."""

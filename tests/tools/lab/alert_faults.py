@@ -98,9 +98,6 @@ async def late_timers_without_quorum(lab: Lab) -> None:
 
 # Cloud disks
 
-NOISE: Final = Expected(side_effects=("slow_disk",), level=None, incidents=3, alert="none")
-"""A disk really is slow for a moment. That can be shown, but must wake nobody up."""
-
 
 async def _watch_in_cloud(lab: Lab, writes_per_s: float = 10) -> list[Member]:
     lab.has_cloud_disks = True
@@ -116,7 +113,7 @@ async def _hiccup(member: Member, delay_s: float, seconds: float) -> None:
     member.delay_disk(None)
 
 
-@fault(NOISE)
+@fault(HEALTHY)
 async def cloud_hiccups(lab: Lab) -> None:
     members = await _watch_in_cloud(lab)
     lab.begin("now and then, one disk needs 200 ms per fsync for one second")

@@ -191,7 +191,9 @@ def _false_about_writes(
             # An overloaded member still applies the writes whose clients have given up.
             is_false = "overload" not in expected.causes
         case "slow":
-            is_false = all(not write.error and write.took_s < 0.1 for write in recent)
+            # Between rare writes, the last one counts.
+            last = recent or [write for write in truth.writes if write.began <= row.at][-1:]
+            is_false = all(not write.error and write.took_s < 0.1 for write in last)
         case "stopped":
             # If no write of the whole run has failed, they were at worst slow.
             is_false = works or (bool(truth.writes) and not any(write.error for write in truth.writes))

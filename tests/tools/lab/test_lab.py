@@ -20,81 +20,18 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     "certificates-expire": ["no final incident has the outage of 40.2 s", "no alert"],
     # The other members still accept clients.
     "connections-leak": ["false critical alert at 4 s"],
-    # No single crash lasts long enough.
-    "crashes-in-turn": ["no alert"],
-    # Cancelled writes count as failed.
-    "impatient-client": [
-        "degraded while nothing is wrong (69 s)",
-        "writes are slow (42 s)",
-        "1 incidents instead of 0",
-        "false alert at 66 s",
-    ],
-    # Each late tick is taken for sleep.
-    "late-timers-without-quorum": [
-        "member and cause are not named",
-        "never critical",
-        "no incident",
-        "no final incident has the fault of n1, n3",
-        "no final incident has the outage of 60.2 s",
-        "no alert",
-    ],
-    # The monitor's own delay is taken for that of the members.
-    "monitor-starved": [
-        "degraded while nothing is wrong (9 s)",
-        "writes are slow (7 s)",
-        "wrong member n2 (starved)",
-        "wrong member n3 (starved)",
-        "wrong member n1 (starved)",
-        "1 incidents instead of 0",
-    ],
+    # The alert is critical. The judge reads the health only at ticks, when the last status is 10 s old.
+    "late-timers-without-quorum": ["never critical"],
+    # After the repair, the late monitor has timed too few writes to know their usual pause.
+    "patroni-slow-disks": ["late: writes are idle (2 s)"],
     # etcd publishes round trips so late that the alert follows the repair.
     "one-slow-link": ["no alert", "false alert at 118 s"],
-    # A write that waits for 3 s is taken for an outage.
-    "patroni-slow-disks": [
-        "writes are stopped (36 s)",
-        "false critical alert at 12 s",
-        "false critical alert at 32 s",
-        "false alert at 100 s",
-        "late: writes are stopped (28 s)",
-        "late: writes are working (1 s)",
-        "late: writes are idle (2 s)",
-    ],
-    # No outage is measured while all members are down.
-    "single-killed": ["no final incident has the outage of 42.2 s"],
-    "snapshot-restore": ["no final incident has the outage of 12.1 s"],
-    # 70 ms is below the limit of the rule.
-    "steadily-slow-disks": [
-        "member and cause are not named",
-        "never degraded",
-        "no incident",
-        "no final incident has the fault",
-        "no alert",
-        "late: member and cause are not named",
-        "late: never degraded",
-        "late: no incident",
-    ],
     # The member still applies writes, but no client gets a response in time.
     "too-many-requests": ["no final incident has the outage of 25.0 s", "no alert"],
     "too-many-requests-on-a-busy-machine": ["no final incident has the outage of 23.2 s"],
 }
 """What the product still gets wrong. Delete an entry when it is repaired."""
 SLOW_MISTAKES: Final = {
-    "crashes-in-turn": ["never degraded", "no alert"],
-    "impatient-client": [
-        "degraded while nothing is wrong (67 s)",
-        "writes are slow (20 s)",
-        "1 incidents instead of 0",
-        "false alert at 66 s",
-    ],
-    "monitor-starved": [
-        "degraded while nothing is wrong (16 s)",
-        "writes are slow (13 s)",
-        "wrong member n2 (starved)",
-        "wrong member n3 (starved)",
-        "wrong member n1 (starved)",
-        "1 incidents instead of 0",
-    ],
-    "patroni-slow-disks": ["writes are stopped (3 s)", "late: writes are stopped (3 s)", "late: writes are idle (2 s)"],
     # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
     "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s", "no alert"],
 }

@@ -13,7 +13,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.evidence import Evidence
+from helios_desktop.core.cluster.health.evidence import MEASUREMENT_VALID_NS, Evidence
 from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
 from helios_desktop.core.cluster.health.round_trips import (
@@ -159,8 +159,8 @@ def _delays_ms(evidence: Evidence, node: str) -> tuple[float, float] | None:
 
 
 def _lately(evidence: Evidence, node: str) -> list[Measurement]:
-    """Return the measurements of the time in which a write either succeeds or fails."""
-    since_ns = evidence.now_ns - evidence.paced(_REQUEST_TIMEOUT_NS)
+    """Return the measurements of the time in which a write succeeds or fails, and the metrics show that."""
+    since_ns = evidence.now_ns - evidence.paced(_REQUEST_TIMEOUT_NS + MEASUREMENT_VALID_NS)
     return [measurement for measurement in evidence.measurements(node) if measurement.at_ns >= since_ns]
 
 
@@ -275,9 +275,9 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     blocked = {node: why for node in evidence.observers if (why := _why_blocked(evidence, node))}
     history, period_ns = evidence.state.writes, evidence.capabilities.status_period_ns
     quiet_ns = evidence.now_ns - (history.rises[-1].at_ns if history.rises else 0)
-    stopped = _judge_stopped(evidence, leadership, blocked, is_quiet=quiet_ns > evidence.paced(_STOPPED_NS))
-    if stopped is not None:
-        return stopped
+    stall = _judge_stall(evidence, leadership, blocked, is_quiet=quiet_ns > evidence.paced(_STOPPED_NS))
+    if stall is not None:
+        return stall
     unknown = WriteVerdict(blocked=blocked)
     if leadership.exists is False or not evidence.valid or _is_history_outdated(evidence, blocked):
         return unknown
@@ -290,9 +290,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     leaders = [leadership.leader] if leadership.leader else claimants
     is_led = leadership.exists and all(evidence.has_majority(node) is not False for node in leaders)
     is_calm = is_led and not blocked.keys() & active
-    # While a member waits for a slow disk, its status is late too, so that the time of a write stays unknown.
-    is_syncing = is_calm and active and all(_has_slow_syncs(evidence, node) for node in active)
-    if is_syncing or quiet_ns <= period_ns * bool(is_led) + evidence.paced(2 * NS):
+    if quiet_ns <= period_ns * bool(is_led) + evidence.paced(2 * NS):
         troubled = _find_troubled(evidence, leadership, [node for node in active if node in evidence.voters], blocked)
         if not troubled and leadership.leader and _is_majority_late(evidence, leadership.leader, members):
             troubled = (leadership.leader,)
@@ -320,15 +318,20 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     )
 
 
-def _judge_stopped(
+def _judge_stall(
     evidence: Evidence, leadership: Leadership, blocked: Mapping[str, str], *, is_quiet: bool
 ) -> WriteVerdict | None:
     stopped = WriteVerdict(Writes.STOPPED, "Writes are stopped.", blocked)
     latest = max(filter(None, map(evidence.status, evidence.valid)), key=lambda status: status.at_ns, default=None)
     if latest is not None and latest.alarms:
         return replace(stopped, text="Writes are refused.", is_refused=True)
-    if _may_be_slow(evidence):
-        return None
+    if _can_succeed(evidence):
+        # A status also waits for a slow disk, so the completed syncs are the only sign of progress.
+        slow = tuple(node for node in sorted(evidence.voters) if _has_slow_syncs(evidence, node))
+        if slow and evidence.lacks_quorum_without(len(slow)):
+            return WriteVerdict(Writes.SLOW, "Writes are slow.", blocked, troubled=slow)
+        if _have_few_begun_to_wait(evidence):
+            return None
     leader = leadership.leader or ""
     if leadership.gets_no_responses or (_is_stuck_leader(evidence, leader) and evidence.has_majority(leader)):
         return stopped
@@ -346,15 +349,17 @@ def _judge_stopped(
     return WriteVerdict(Writes.UNKNOWN, text, blocked, is_blocked_here=True)
 
 
-def _may_be_slow(evidence: Evidence) -> bool:
-    """Return whether the writes that wait can still succeed: none has failed, and disks finish or only a few wait."""
+def _can_succeed(evidence: Evidence) -> bool:
+    """Return whether the writes that wait can still succeed: a quorum runs, with a leader, and no write has failed."""
     lately = [found for node in evidence.voters if (found := _lately(evidence, node))]
     has_failed = any(measurement.failed for found in lately for measurement in found)
-    if has_failed or any(map(evidence.has_no_leader, evidence.valid)):
-        return False
-    if evidence.lacks_quorum_without(sum(_has_slow_syncs(evidence, node) for node in evidence.voters)):
-        return True
-    has_begun = any(found[-1].pending and not (found[0].pending and found[0].since_ns) for found in lately)
+    return len(lately) >= evidence.quorum and not has_failed and not any(map(evidence.has_no_leader, evidence.valid))
+
+
+def _have_few_begun_to_wait(evidence: Evidence) -> bool:
+    """Return whether one or two writes wait, and not for long. Only their end tells a slow disk from one that hangs."""
+    lately = [found for node in evidence.voters if (found := _lately(evidence, node))]
+    has_begun = any(found[-1].pending and not all(old.pending and old.since_ns for old in found) for found in lately)
     return has_begun and sum(found[-1].pending for found in lately) < _MIN_WAITING
 
 

@@ -14,3 +14,12 @@ def test_restarts_are_a_probable_loop_unless_the_member_kept_running(ran_s: int,
         cluster.change("c", started_s=(cluster.now_ns - began_ns) // NS)
         cluster.run(seconds)
     assert [one.main.is_probable for one in cluster.incidents if one.cause == "crash_loop"] == [True] * is_loop
+
+
+@pytest.mark.parametrize(("turns", "looping"), [("a b c", ""), ("a b c a", ""), ("abc abc", ""), ("a b c a b", "ab")])
+def test_repeated_restarts_in_turn_are_a_loop_but_a_rolling_restart_is_not(turns: str, looping: str) -> None:
+    cluster = PolledCluster()
+    for turn, names in enumerate(turns.split(), 1):
+        cluster.change(names, started_s=10 * turn)
+        cluster.run(10)
+    assert dict(cluster.found).get("crash_loop", "") == looping

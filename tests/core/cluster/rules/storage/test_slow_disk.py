@@ -1,5 +1,7 @@
 """Slow writes to the disk, in captures of a real cluster and in made-up ones."""
 
+import pytest
+
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
@@ -65,3 +67,22 @@ def test_incident_ends_with_the_last_slow_measurement() -> None:
     (incident,) = cluster.incidents
     assert incident.until_ns is not None
     assert abs(incident.until_ns - repaired_ns) <= NS
+
+
+@pytest.mark.parametrize("period_s", [10, 20])
+def test_repeated_hiccups_of_all_disks_are_no_incident(period_s: int) -> None:
+    cluster = PolledCluster()
+    for _hiccup in range(5):
+        cluster.change("abc", syncs=2, sync_ms=300)
+        cluster.run(4)  # it falls into two measurements
+        cluster.change("abc", syncs=10, sync_ms=12)
+        cluster.run(period_s - 4)
+    assert cluster.incidents == []
+
+
+@pytest.mark.parametrize(("sync_ms", "found"), [(25, []), (70, [("slow_disk", "b")])])
+def test_steady_latency_is_slow_only_far_above_that_of_cloud_disks(sync_ms: int, found: list[tuple[str, str]]) -> None:
+    cluster = PolledCluster()
+    cluster.change("b", sync_ms=sync_ms)
+    cluster.run(8)
+    assert cluster.found == found

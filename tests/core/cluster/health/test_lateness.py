@@ -1,0 +1,52 @@
+"""The monitor's own trouble is never that of the cluster."""
+
+import pytest
+
+from helios_desktop.core.alerts.conditions import find_conditions
+from helios_desktop.core.model.timestamps import NS
+from tests.core.cluster.polled import PolledCluster
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_slow_tunnel_is_no_starved_member(size: int) -> None:
+    cluster = PolledCluster(size)
+    cluster.change("abc"[:size], took_ms=290)
+    cluster.run(12)
+    assert cluster.incidents == []
+
+
+def test_delays_that_a_late_monitor_measured_blame_nobody() -> None:
+    cluster = PolledCluster()
+    cluster.change("a", took_ms=700)
+    for _second in range(12):
+        cluster.now_ns += NS // 5
+        cluster.run(1)
+    assert "starved" not in [cause for cause, _nodes, _is_over in cluster.story]
+
+
+def test_members_that_respond_after_each_late_tick_are_not_missing() -> None:
+    cluster = PolledCluster()
+    cluster.now_ns += NS // 10
+    cluster.poll()
+    cluster.now_ns += 10 * NS
+    cluster.tick()
+    assert find_conditions(cluster.state).conditions == ()
+
+
+def test_sleep_is_a_blind_span_if_a_status_precedes_the_first_tick() -> None:
+    cluster = PolledCluster()
+    cluster.hurry(62)
+    assert [((span.until_ns or 0) - span.since_ns) // NS for span in cluster.state.blind_spans] == [60]
+
+
+@pytest.mark.parametrize(("before", "after"), [("", "a"), ("a", ""), ("", "")])
+def test_sleep_in_which_writes_were_applied_lengthens_no_outage(before: str, after: str) -> None:
+    cluster = PolledCluster()
+    for leader in (before, after):
+        cluster.change("abc", leader=leader)
+        cluster.load.per_second = 5 if leader else 0
+        cluster.run(8)
+        cluster.now_ns += 70 * NS
+        cluster.load.index += 100
+    assert len(cluster.state.outages) == [before, after].count("")
+    assert all(5 * NS <= outage.shortest_ns <= 9 * NS for outage in cluster.state.outages)
