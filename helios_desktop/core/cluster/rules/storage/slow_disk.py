@@ -120,8 +120,10 @@ def _p99_ms(writes: DiskWrites) -> float:
     return writes.stats.max_value_ms if writes.stats.p99_value_ms is None else writes.stats.p99_value_ms
 
 
-def _has_written(facts: Facts, node: str) -> bool:
-    return takes_part(facts, node) and any(measurement.writes for measurement in facts.evidence.measurements(node))
+def _has_written_fast(facts: Facts, node: str) -> bool:
+    measurements = facts.evidence.measurements(node)
+    is_fast = any(not _is_slow(measurement, writes) for measurement in measurements for writes in measurement.writes)
+    return takes_part(facts, node) and is_fast
 
 
 def _graph(key: str, name: str, what: str, slow_ms: float) -> Graph:
@@ -179,7 +181,7 @@ RULE = Rule(
             lambda report: per_second(report, lambda measurement: measurement.late_heartbeats),
         ),
     ),
-    can_see=_has_written,
+    can_see=_has_written_fast,
     disturbs=True,
     lingers_ns=_LASTS_NS,
     is_slowness=True,
