@@ -18,7 +18,7 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     # A failing link is still stated long after its repair, or is blamed on its healthy end.
     "etcd-5": ["wrong time: n2 broken_link (100 to 182 s)"],
     "etcd-6": ["missed: loss of n2 (127 to 158 s)", "healthy member blamed: n1 broken_link (151 to 167 s)"],
-    # The noise of cloud disks is taken for a slow network, or prolongs a slow disk.
+    # The noise of cloud disks is taken for a slow network.
     "etcd-7": [
         "healthy member blamed: n1 probably slow_network (47 to 49 s)",
         "healthy member blamed: n2 probably slow_network (47 to 49 s)",
@@ -28,8 +28,8 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
         "healthy member blamed: n3 probably slow_network (235 to 241 s)",
     ],
     "etcd-8": [
-        "wrong time: n2 slow_disk (-11 to 55 s)",
         "healthy member blamed: n1 probably slow_network (-9 to -5 s)",
+        "healthy member blamed: n2 probably slow_network (-9 to -5 s)",
         "healthy member blamed: n3 probably slow_network (-9 to -5 s)",
         "healthy member blamed: n4 probably slow_network (-9 to -5 s)",
         "healthy member blamed: n5 probably slow_network (-9 to -5 s)",

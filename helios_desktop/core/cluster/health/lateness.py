@@ -20,7 +20,8 @@ def track_lateness(state: ClusterState, now_ns: int, *, is_tick: bool) -> Cluste
     last_ns, state = state.now_ns, replace(state, now_ns=now_ns)
     if state.last_tick is None or now_ns - state.last_tick.received_ns <= _LATE_NS or state.has_hindsight:
         return state
-    state, tick_ns, spans = replace(state, late_ns=now_ns), state.last_tick.received_ns, state.blind_spans
+    tick_ns, spans = state.last_tick.received_ns, state.blind_spans
+    state = replace(state, late_ns=now_ns)
     if is_tick:
         return replace(state, last_sleep=BlindSpan(tick_ns, now_ns)) if now_ns - tick_ns > _ASLEEP_NS else state
     # After a sleep, a status can arrive before the tick that would have found the last status stale.

@@ -1,9 +1,10 @@
-"""Which restarts in the log of a single member are a crash loop."""
+"""Which restarts in logs are a crash loop."""
 
 import pytest
 
 from helios_desktop.core.sources.etcd_logs.analysis import read_history
 from helios_desktop.core.sources.etcd_logs.history import LogHistory
+from tests.core.sources.etcd_logs.real_logs import whole_history
 from tests.core.sources.etcd_logs.written import parsed, written
 
 _ID = "61bafb7819993ab"
@@ -52,3 +53,7 @@ def test_three_kills_in_a_row_are_a_crash_loop() -> None:
 )
 def test_other_restarts_are_only_stops(runs: list[tuple[int, bool, int]]) -> None:
     assert _causes(*runs) == ["stopped"] * len(runs)
+
+
+def test_members_that_crash_twice_in_turn_are_in_a_crash_loop() -> None:
+    assert [fault.cause for fault in whole_history("crashes-in-turn").faults].count("crash_loop") == 3
