@@ -29,7 +29,6 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     ],
     "etcd-8": [
         "healthy member blamed: n1 probably slow_network (-9 to -5 s)",
-        "healthy member blamed: n2 probably slow_network (-9 to -5 s)",
         "healthy member blamed: n3 probably slow_network (-9 to -5 s)",
         "healthy member blamed: n4 probably slow_network (-9 to -5 s)",
         "healthy member blamed: n5 probably slow_network (-9 to -5 s)",
