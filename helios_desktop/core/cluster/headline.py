@@ -237,6 +237,8 @@ def _without_leader(facts: Facts) -> Summary:
     """A single gateway shows the role of its node, even if that does not name the leader."""
     (node, observer), *_others = facts.evidence.valid.items()
     text = "An election is in progress." if facts.leadership.exists is False else "No leader is known."
+    if facts.writes.writes in (Writes.WORKING, Writes.SLOW):
+        text = "The reports do not name the leader."  # only a leader can have committed these writes
     detail = f"{text} {facts.writes.text}"
     if len(facts.evidence.observers) > 1 or facts.members[node].role is not Role.FOLLOWER:
         return Summary(Health.UNKNOWN, "Unknown", detail)

@@ -301,7 +301,9 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
     voters = [members[node].reachability for node in evidence.voters]
     left = sum(not members[node].is_lost for node in evidence.voters)
     most, least = (max(0, count - evidence.quorum) for count in (left, voters.count(Reachability.REACHABLE)))
-    tolerance = most if most == least and leadership.exists and not evidence.is_partial else None
+    # Whether the members that are left can elect a leader depends on the links between them.
+    is_certain = most == least and not (most and _do_links_fail(facts, findings))
+    tolerance = most if is_certain and leadership.exists and not evidence.is_partial else None
     if facts.writes.writes is Writes.STOPPED and (leadership.gets_no_responses or left < evidence.quorum):
         tolerance = 0
     level, headline, detail, is_partial = sum_up(facts, findings, tolerance)
@@ -332,6 +334,14 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         tuple(sorted(reasons, key=lambda reason: _LEVELS.index(reason.level))),
         find_blind_spot(evidence),
         is_partial,
+    )
+
+
+def _do_links_fail(facts: Facts, findings: Sequence[Finding]) -> bool:
+    present = {node for node, member in facts.members.items() if not member.is_lost}
+    return any(facts.evidence.missing_links(node) > len(facts.members) - len(present) for node in present) or any(
+        RULES[finding.cause].is_about_network and finding.level is not Health.HEALTHY and present >= set(finding.nodes)
+        for finding in findings
     )
 
 

@@ -96,7 +96,6 @@ class Capabilities(Struct, frozen=True, gc=False):
     has_connection:     its reports arrive over a connection, which can fail and has statistics
     lists_servers:      its member list has the addresses of the other servers, so the user needs to name only one
     detects_freeze:     a process that hangs is reported as `Cause.NO_RESPONSE`, so other timeouts are the network's
-    checks_quorum:      a leader steps down if it gets no messages from a majority
     status_period_ns:   how often a status arrives
     contact_timeout_ns: a peer that has been silent for this long is lost
     slowdown:           it is polled this many times less often than usual. The two times above include that
@@ -120,7 +119,6 @@ class Capabilities(Struct, frozen=True, gc=False):
     has_connection: bool = True
     lists_servers: bool = False
     detects_freeze: bool = False
-    checks_quorum: bool = False
     status_period_ns: Annotated[int, Meta(gt=0)] = STATUS_PERIOD_NS
     contact_timeout_ns: int = 4 * NS
     slowdown: Slowdown = 1
@@ -208,12 +206,12 @@ class MemberStatus(Struct, frozen=True, gc=False, omit_defaults=True):
 
 
 class RequestCounts(Struct, frozen=True, gc=False, array_like=True):
-    """The requests of a member to one peer since its start, as reported at `at_ns`, and two of their round trips."""
+    """The requests of a member to one peer since its start, as reported at `at_ns`, and their round trips."""
 
     at_ns: int
     answered: BoundedInt
     failed: BoundedInt
-    last_ms: float
+    mean_ms: float
     fastest_ms: float
 
 

@@ -23,7 +23,11 @@ from tests.guide_server import EXAMPLES
             "node2 is leader in term 5",
             "node1 follows it. The state of node3 is unknown. Writes work.",
         ),
-        ({"state": "Follower", "leader": None}, "node1 is follower in term 5", "No leader is known. Writes work."),
+        (
+            {"state": "Follower", "leader": None},
+            "node1 is follower in term 5",
+            "The reports do not name the leader. Writes work.",
+        ),
     ],
 )
 def test_headline_begins_with_what_is_known(fields: dict[str, Any], headline: str, detail: str) -> None:

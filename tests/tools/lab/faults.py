@@ -271,8 +271,8 @@ async def monitor_rejected_by_followers(lab: Lab) -> None:
 
 @fault(
     Expected(
-        ("blocked_messages",),
-        ("broken_link", "slow_network"),
+        ("packet_loss",),
+        ("broken_link", "slow_replication"),
         ("flapping", "partitioned"),
         within_s=20,
         alert="allowed",
@@ -286,7 +286,7 @@ async def packet_loss(lab: Lab) -> None:
     await lab.hold_and_heal(leader)
 
 
-@fault(Expected(("blocked_messages",), ("broken_link",), ("flapping", "partitioned"), level="critical", within_s=20))
+@fault(Expected(("packet_loss",), ("broken_link",), ("flapping", "partitioned"), level="critical", within_s=20))
 async def mtu_black_hole(lab: Lab) -> None:
     await lab.build()
     leader, *_ = await lab.watch()

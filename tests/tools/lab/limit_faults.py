@@ -63,7 +63,7 @@ async def many_connections(lab: Lab) -> None:
         writer.close()
 
 
-@fault(Expected(("slow_link",), within_s=90))
+@fault(Expected(("slow_replication",), within_s=90))
 async def one_slow_link(lab: Lab) -> None:
     relay = await Relay.between_new_members(lab)
     await lab.build()
@@ -77,7 +77,7 @@ async def one_slow_link(lab: Lab) -> None:
     await sleep(45)
 
 
-@fault(Expected(side_effects=("distant_members",), level="healthy"))
+@fault(Expected(level="healthy"))
 async def three_regions(lab: Lab) -> None:
     lab.flags = ["--heartbeat-interval=200", "--election-timeout=2000"]
     relay = await Relay.between_new_members(lab)

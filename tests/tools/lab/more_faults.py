@@ -38,7 +38,7 @@ async def paused_leader(lab: Lab) -> None:
     await lab.repaired("it continues")
 
 
-@fault(Expected(("slow_network",), ("blocked_messages", "slow_link"), ("flapping",), within_s=20, alert="none"))
+@fault(Expected(("slow_replication",), ("packet_loss",), ("flapping",), within_s=20, alert="none"))
 async def slow_links(lab: Lab) -> None:
     relay = await Relay.between_new_members(lab)
     await lab.build()

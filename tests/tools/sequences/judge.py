@@ -22,18 +22,16 @@ SHORT_SLOWNESS_S: Final = 45
 """Less than this of slow disks within two minutes must send nothing."""
 
 _STOPPED: Final = frozenset({"stopped", "crash_loop"})
-_CUT: Final = frozenset({"partitioned", "broken_link", "blocked_messages"})
+_CUT: Final = frozenset({"partitioned", "broken_link", "packet_loss"})
 CAUSES: Final = {
     **dict.fromkeys(("kill", "restart", "power_off"), _STOPPED),
     **dict.fromkeys(("partition", "drop_sent", "drop_received"), _CUT),
     "freeze": frozenset({"frozen"}),
     "slow_disk": frozenset({"slow_disk", "slow_replication"}),
-    "loss": frozenset(
-        {"packet_loss", "blocked_messages", "broken_link", "slow_link", "slow_network", "slow_replication"}
-    ),
+    "loss": frozenset({"packet_loss", "broken_link", "slow_replication"}),
     "stall": frozenset({"writes_stopped"}),
 }
-_VAGUE: Final = frozenset({"unreachable", "not_responding", "not_ready", "not_reconnected", "caught_up"})
+_VAGUE: Final = frozenset({"unreachable", "not_responding", "not_ready", "caught_up"})
 """These name a member, but not why it has trouble."""
 _EFFECTS: Final = (EFFECTS | {"flapping"}) - _VAGUE
 

@@ -43,7 +43,7 @@ def test_honest_history_is_right_about_each_fault() -> None:
         ({"faults": (replace(FROZEN, cause="stopped", is_probable=True),)}, Verdict.VAGUE),
         ({"faults": (FROZEN, replace(FROZEN, cause="stopped"))}, Verdict.WRONG_CAUSE),
         ({"faults": (FROZEN, replace(FROZEN, node="n3", is_probable=True))}, Verdict.BLAMED),
-        ({"faults": (FROZEN, FinalFault(20, 30, "slow_network"))}, Verdict.INVENTED),
+        ({"faults": (FROZEN, FinalFault(20, 30, "slow_replication"))}, Verdict.INVENTED),
         ({"faults": (FROZEN, FinalFault(150, 160, "no_leader"))}, Verdict.INVENTED),
         ({"faults": (replace(FROZEN, since=0),)}, Verdict.WRONG_TIME),
         ({"faults": (replace(FROZEN, until=math.inf),)}, Verdict.WRONG_TIME),

@@ -284,9 +284,9 @@ CAUSES: Final[dict[str, frozenset[str]]] = {
     "split": frozenset({"partitioned"}),
     "drop_sent": frozenset({"partitioned"}),
     "drop_received": frozenset({"partitioned"}),
-    "delay": frozenset({"slow_replication", "slow_network", "slow_writes"}),
-    "loss": frozenset({"packet_loss", "slow_network", "slow_writes"}),
-    "slow_disk": frozenset({"slow_replication", "slow_network", "slow_writes"}),
+    "delay": frozenset({"slow_replication", "slow_writes"}),
+    "loss": frozenset({"packet_loss", "slow_replication", "slow_writes"}),
+    "slow_disk": frozenset({"slow_replication", "slow_writes"}),
     "transfer": frozenset({"leader_change"}),
     "same_id": frozenset({"duplicate_id"}),
 }

@@ -57,11 +57,12 @@ def test_fault_is_one_incident_and_nothing_false_is_said(name: str, variant: str
 
 
 @pytest.mark.parametrize("variant", VARIANTS)
-def test_rolling_restart_is_one_incident_per_member(variant: str) -> None:
+def test_rolling_restart_is_one_incident_with_a_fault_per_member(variant: str) -> None:
     results = Run(Scenario("rolling_restart", LEADER), variant).run()
     assert_nothing_false(results)
     (result,) = (result for result in results if result.connections == ALL_GATEWAYS)
-    assert [incident.cause for incident in result.found] == ["stopped"] * 3
+    (incident,) = result.found
+    assert sorted((fault.cause, fault.node) for fault in incident.faults) == [("stopped", f"node{n}") for n in "123"]
 
 
 @pytest.mark.parametrize("variant", VARIANTS)

@@ -3,6 +3,7 @@
 That the monitor cannot reach a member is a statement about the monitor. Whether the member is down, its peers know.
 """
 
+from itertools import takewhile
 from typing import Final
 
 from msgspec.structs import replace
@@ -27,7 +28,7 @@ def assess_members(evidence: Evidence, leadership: Leadership) -> dict[str, Memb
     """Return the state of each member, without its label."""
     members = {}
     for node, listed in evidence.state.members.items():
-        member = _keep_lost(_assess(node, evidence, leadership), evidence)
+        member = _keep_lost(_limit_begin(_assess(node, evidence, leadership), evidence), evidence)
         if member.is_lost and _is_lost_from_start(node, evidence):
             member = replace(member, is_begin_seen=False)
         members[node] = replace(member, role=Role.LEARNER) if listed.is_learner else member
@@ -55,6 +56,19 @@ def _member(
     return MemberHealth(node, role, reachability, reason, since_ns)
 
 
+def _limit_begin(member: MemberHealth, evidence: Evidence) -> MemberHealth:
+    """Date a loss at most one report before the member last counted as reachable, however old its own last message."""
+    if member.since_ns is None:
+        return member
+    until_ns = evidence.now_ns
+    for span in reversed(evidence.state.role_spans.get(member.id, ())):
+        if span.reachability is Reachability.REACHABLE:
+            earliest_ns = until_ns - evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
+            return replace(member, since_ns=max(member.since_ns, earliest_ns))
+        until_ns = span.since_ns
+    return member
+
+
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
     """Keep a member lost until something shows that it is back, and keep the time at which it was lost.
 
@@ -80,7 +94,7 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
     observer, valid = evidence.observers.get(node), evidence.valid.get(node)
     own = None if observer is None else observer.report.last_report
     if node == leadership.leader and leadership.gets_no_responses:
-        return _running_but_lost(node, evidence, "is leader, but gets no responses", own, Role.LEADER)
+        return _unanswered_leader(node, evidence, own)
     if node == leadership.leader:
         text = "is leader" if leadership.term is None else f"is leader in term {leadership.term}"
         return _member(node, Reachability.REACHABLE, text, own if valid else _latest_report(evidence), Role.LEADER)
@@ -111,6 +125,14 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
     if valid is not None:
         return _reporting_member(node, valid, evidence, leadership)
     return _silent_member(node, evidence, leadership)
+
+
+def _unanswered_leader(node: str, evidence: Evidence, own: Observation | None) -> MemberHealth:
+    """Assess a leader that gets no responses. With a single follower left, either end can be at fault."""
+    text = "is leader, but gets no responses"
+    if sum(observer.report.has_role(Role.FOLLOWER) for observer in evidence.valid.values()) < 2:
+        return _member(node, Reachability.UNKNOWN, text, own, Role.LEADER)
+    return _running_but_lost(node, evidence, text, own, Role.LEADER)
 
 
 def _is_steady(node: str, witness: str, contact: PeerContact, evidence: Evidence, leadership: Leadership) -> bool:
@@ -144,9 +166,7 @@ def _gone_since_ns(node: str, evidence: Evidence) -> int:
     observer = evidence.observers.get(node)
     if observer is None or node in evidence.valid or evidence.measurements(node):
         return 0
-    if observer.capabilities.is_own_process:
-        return (observer.traffic.last_ns or 0) + observer.capabilities.status_period_ns
-    return observer.traffic.last_ns or 0
+    return (observer.traffic.last_ns or 0) + observer.capabilities.status_period_ns
 
 
 def _find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str | None:
@@ -168,8 +188,9 @@ def _member_without_contact(node: str, evidence: Evidence, witness: str, contact
     lost_ns, text = shown_by.received_ns - contact.silent_ns, f"does not respond to {witness}"
     if observer is None:
         known = evidence.observers.get(node)
-        if known is not None and not evidence.measurements(node) and evidence.capabilities.reports_measurements:
-            lost_ns = min(lost_ns, known.traffic.last_ns or lost_ns)  # a new leader only knows about its own term
+        if known is not None and known.traffic.last_ns and not evidence.measurements(node):
+            # A new leader only knows about its own term.
+            lost_ns = min(lost_ns, max(known.traffic.last_ns, contact.contact_ns or 0))
         return _member(node, Reachability.UNREACHABLE, text, shown_by, since_ns=lost_ns)
     # After a pause, its first reports can come before the leader's report that it responds again.
     is_back = shown_by.received_ns < (observer.freshness.steady_ns or 0) + NS
@@ -201,7 +222,7 @@ def _is_isolated(
 ) -> bool:
     """Return whether a member has stayed without a leader while a majority had one."""
     role, is_own_process = observer.report.role, observer.capabilities.is_own_process
-    if not leadership.exists or role is None or role.value is not Role.CANDIDATE:
+    if role is None or role.value is not Role.CANDIDATE:
         return False
     # The leader also gets the requests for votes of a member that receives nothing, if it counts all messages.
     if contact is not None and contact.is_lost is False and not is_own_process:
@@ -214,7 +235,26 @@ def _is_isolated(
     )
     # If the others ended their election only shortly before its last report, it may have taken part.
     is_led = len(led_since_ns) >= evidence.quorum and led_since_ns[evidence.quorum - 1] < reported_ns - NS
-    return is_led and reported_ns - role.at_ns >= timeout_ns
+    is_left_out = (leadership.exists and is_led) or _has_missed_writes(observer, evidence)
+    return is_left_out and reported_ns - role.at_ns >= timeout_ns
+
+
+def _has_missed_writes(observer: ObserverState, evidence: Evidence) -> bool:
+    """Return whether the others have lately committed writes while this member stayed a candidate, and got none.
+
+    Without PreVote, a member that receives nothing deposes each leader before a report can show that leader.
+    """
+    statuses = observer.report.statuses
+    stuck = list(
+        takewhile(
+            lambda status: status.role is Role.CANDIDATE and status.commit_index == statuses[-1].commit_index,
+            reversed(statuses),
+        )
+    )
+    return bool(stuck) and any(
+        stuck[-1].at_ns <= rise.after_ns and NS < stuck[0].after_ns - rise.at_ns <= observer.valid_ns
+        for rise in evidence.state.writes.rises
+    )
 
 
 def _reporting_member(node: str, observer: ObserverState, evidence: Evidence, leadership: Leadership) -> MemberHealth:
@@ -228,8 +268,6 @@ def _reporting_member(node: str, observer: ObserverState, evidence: Evidence, le
         stopped = [other for other, observer in evidence.observers.items() if is_reported_stopped(observer)]
         if evidence.lacks_quorum_without(len(evidence.voters.intersection(stopped))):
             return _member(node, Reachability.REACHABLE, "reports that it is running", own, role)
-        if leadership.exists is False and evidence.has_majority(node, evidence.cut_off_ns) is False:
-            return _running_but_lost(node, evidence, "claims leadership, but has no majority", own, role)
         # Its report came after that of the new leader, so it does not just come from before the election.
         is_deposed = leader is not None and (report.present_term or 0) < (leadership.term or 0)
         if is_deposed and evidence.is_running(node, report.reported_ns - NS // 2) and report.reported_ns > led_ns + NS:
@@ -273,11 +311,24 @@ def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> Mem
         return _member(node, Reachability.UNREACHABLE, text, shown_by, since_ns=last_ns)
     if observer is not None and observer.is_refused and _is_probably_stopped(observer, evidence, leadership):
         return _member(node, Reachability.UNREACHABLE, "refuses connections", latest, since_ns=last_ns)
+    if observer is not None and _is_silent_old_leader(observer, evidence, leadership):
+        text = "stopped reporting, and was replaced as leader"
+        return _member(node, Reachability.UNREACHABLE, text, latest, since_ns=last_ns)
     if evidence.has_joined(node, evidence.cut_off_ns):
         return _member(node, Reachability.UNKNOWN, "was added. There is no report about it yet", None)
     if evidence.is_connecting(node):
         return _member(node, Reachability.UNKNOWN, "has not reported yet: the monitor is still connecting", None)
     return _member(node, Reachability.UNKNOWN, "does not report to the monitor, and no peer reports on it", None)
+
+
+def _is_silent_old_leader(observer: ObserverState, evidence: Evidence, leadership: Leadership) -> bool:
+    """Return whether the monitor and the followers lost a leader at about the same time.
+
+    A new Go leader does not report on a frozen peer until its first request times out, after two more statuses.
+    """
+    silent_ns = evidence.now_ns - (observer.traffic.last_ns or 0)
+    is_replaced = observer.report.has_role(Role.LEADER) and leadership.leader is not None
+    return is_replaced and observer.valid_ns < silent_ns <= 4 * observer.valid_ns
 
 
 def _is_probably_stopped(observer: ObserverState, evidence: Evidence, leadership: Leadership) -> bool:

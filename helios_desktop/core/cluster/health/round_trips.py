@@ -1,19 +1,21 @@
-"""How well the leader's requests to its followers work, and at which member the trouble is.
+"""How well the leader's requests to its followers work.
 
 The counters of a leader cover its whole life, and its percentiles the last hundred requests. Only the difference
-between two reports says something about the present.
+between two reports says something about the present. The "last" round trip of a Go node is that of its last vote.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+import math
+from collections.abc import Iterator, Mapping, Sequence
 from itertools import pairwise, takewhile
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.health.replication import SLOW_MS
 from helios_desktop.core.model.health import MemberHealth
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.report import RequestCounts
 from helios_desktop.core.model.timestamps import NS
 
+_SLOW_MS: Final = 250.0
+"""As for a slow log sync, which a round trip includes. Healthy Go nodes on a busy machine often exceeded 100 ms."""
 _TIMES_FASTEST: Final = 4  # our choice: relative to the link's best time, so that distance alone is not slow
 _ALWAYS_SLOW_MS: Final = 350.0
 """Our choice: a shorter round trip can be normal between continents, and only counts if the link was much faster."""
@@ -24,33 +26,14 @@ _MIN_LOSSY: Final = 4
 
 
 class Interval(NamedTuple):
-    """The requests to one follower between two reports. `slow_ms` is the last round trip if that was slow, else 0."""
+    """The requests to one follower between two reports. `mean_ms` is 0 if none was answered."""
 
     since_ns: int
     at_ns: int
     answered: int
     failed: int
-    slow_ms: float
-
-
-class Trouble(NamedTuple):
-    """Links of the leader that work badly.
-
-    nodes:     the followers if others are fine; the leader if it has several, and all are affected; otherwise both ends
-    peers:     the followers at the ends of these links
-    intervals: in which they worked badly
-    """
-
-    nodes: tuple[str, ...]
-    leader: str
-    peers: tuple[str, ...]
-    intervals: Sequence[Interval]
-    shown_by: Observation
-
-    @property
-    def since_ns(self) -> int:
-        """The time of the last report before the trouble began."""
-        return min(interval.since_ns for interval in self.intervals)
+    mean_ms: float
+    is_slow: bool
 
 
 Links = Mapping[str, Sequence[Interval]]
@@ -66,17 +49,7 @@ def find_intervals(evidence: Evidence, leader: str | None, members: Mapping[str,
         counts = report.contacts.value[peer].counts
         if len(counts) > 1 and peer in members and not members[peer].is_lost:
             since_ns = max([report.role.at_ns, *_absences_ns(evidence, peer)])
-            links[peer] = [
-                Interval(
-                    old.at_ns,
-                    new.at_ns,
-                    new.answered - old.answered,
-                    new.failed - old.failed,
-                    new.last_ms if new.answered > old.answered and _is_slow(new.last_ms, new.fastest_ms) else 0,
-                )
-                for old, new in pairwise(counts)
-                if old.at_ns >= since_ns
-            ]
+            links[peer] = [_interval(old, new) for old, new in pairwise(counts) if old.at_ns >= since_ns]
     return {peer: intervals for peer, intervals in links.items() if intervals}
 
 
@@ -87,13 +60,16 @@ def _absences_ns(evidence: Evidence, peer: str) -> Iterator[int]:
         yield evidence.valid[peer].freshness.steady_ns or 0
 
 
-def _is_slow(round_trip_ms: float, fastest_ms: float) -> bool:
-    return round_trip_ms >= max(SLOW_MS, min(_TIMES_FASTEST * fastest_ms, _ALWAYS_SLOW_MS))
+def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
+    answered = new.answered - old.answered
+    mean_ms = (new.answered * new.mean_ms - old.answered * old.mean_ms) / answered if answered else 0
+    is_slow = max(_SLOW_MS, min(_TIMES_FASTEST * new.fastest_ms, _ALWAYS_SLOW_MS)) <= mean_ms < math.inf
+    return Interval(old.at_ns, new.at_ns, answered, new.failed - old.failed, mean_ms, is_slow)
 
 
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the last intervals if their round trips have been slow for some time; otherwise none."""
-    slow = list(takewhile(lambda interval: interval.slow_ms, reversed(intervals)))[::-1]
+    slow = list(takewhile(lambda interval: interval.is_slow, reversed(intervals)))[::-1]
     return slow if len(slow) > 1 and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
 
 
@@ -108,23 +84,3 @@ def failed_share(intervals: Sequence[Interval]) -> float:
     """Return the share of the requests that failed, from 0 to 1."""
     failed = sum(interval.failed for interval in intervals)
     return failed / max(1, failed + sum(interval.answered for interval in intervals))
-
-
-def find_trouble(
-    evidence: Evidence, leader: str | None, links: Links, select: Callable[[Sequence[Interval]], Sequence[Interval]]
-) -> Trouble | None:
-    """Return the links in which `select` finds intervals; None without any, and while the faulty end is unknown."""
-    bad = {peer: found for peer, intervals in sorted(links.items()) if (found := select(intervals))}
-    if leader is None or not bad:
-        return None
-    intervals = [interval for peer_intervals in bad.values() for interval in peer_intervals]
-    others = [links[peer] for peer in links.keys() - bad.keys()]
-    # The links of a leader go bad together, but are not found to be so in the same report.
-    is_fine = [
-        len(peer_intervals) > 1 and not any(interval.failed or interval.slow_ms for interval in peer_intervals)
-        for peer_intervals in others
-    ]
-    if others and not any(is_fine):
-        return None
-    nodes = tuple(bad) if others else (leader,) if len(bad) > 1 else tuple(sorted((leader, *bad)))
-    return Trouble(nodes, leader, tuple(bad), intervals, evidence.contacts(leader)[next(iter(bad))].observation)

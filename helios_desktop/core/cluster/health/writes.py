@@ -173,7 +173,7 @@ def slow_wait_s(evidence: Evidence) -> float:
     known = (trip.value for observer in evidence.valid.values() for trip in observer.report.round_trips.values())
     # If writes were seen to become slow, round trips that were first measured after that show the delay itself.
     watched_ns = evidence.state.writes.since_ns + evidence.paced(2 * _WARM_UP_NS)
-    delays = [span for span in evidence.state.recent_findings if span.cause in ("slow_network", "slow_link")]
+    delays = [span for span in evidence.state.recent_findings if span.cause == "slow_replication"]
     delayed_ns = min((span.since_ns for span in delays if span.since_ns > watched_ns), default=evidence.now_ns)
     usual_ms = (min(round_trip.ms, round_trip.usual_ms) for round_trip in known if round_trip.first_ns <= delayed_ns)
     return _SLOW_WAIT_S + 2 * max((ms for ms in usual_ms if ms < BEYOND_DISTANCE_MS), default=0) / 1000
@@ -355,8 +355,7 @@ def _is_majority_late(evidence: Evidence, leader: str, members: Mapping[str, Mem
     """Return whether each write has to wait for a follower whose responses are slow or mostly missing."""
 
     def is_late(intervals: Sequence[Interval]) -> bool:
-        is_slow = min((interval.slow_ms for interval in slow_intervals(intervals)), default=0) >= SLOW_SYNC_MS
-        return is_slow or failed_share(lossy_intervals(intervals)) >= _MOSTLY
+        return bool(slow_intervals(intervals)) or failed_share(lossy_intervals(intervals)) >= _MOSTLY
 
     links = find_intervals(evidence, leader, members)
     late = sum(is_late(intervals) for peer, intervals in links.items() if peer in evidence.voters)

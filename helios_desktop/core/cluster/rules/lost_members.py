@@ -6,9 +6,10 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.cluster.rules.rule import takes_part
 from helios_desktop.core.cluster.state import MemberChange, ObserverState
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability, Reason
-from helios_desktop.core.model.incident import LOST_CLUE, Clue
+from helios_desktop.core.model.incident import CALM_NS, LOST_CLUE, Clue
 from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.timestamps import NS
 
@@ -80,3 +81,31 @@ def is_silent(observer: ObserverState, now_ns: int) -> bool:
     waited_ns = now_ns - (observer.connection.since_ns or 0)
     is_waiting = observer.connection.phase is not Phase.BACKOFF and waited_ns > observer.capabilities.contact_timeout_ns
     return is_waiting and now_ns - (observer.traffic.last_ns or 0) > SETTLED_NS
+
+
+def in_hindsight(facts: Facts, cause: str) -> Iterator[Finding]:
+    """Yield a finding, once, for each member that seemed stopped, but is back without a restart and had this cause.
+
+    A gateway reports the same error for a node that is stopped and for a node that does not respond to it.
+    """
+    recent = facts.state.recent_findings
+    for lost in recent:
+        if not (lost.is_lost and lost.cause == "stopped" and facts.now_ns - lost.last_ns < CALM_NS):
+            continue
+        node, observer = lost.node, facts.evidence.valid.get(lost.node)
+        if observer is None or observer.report.started_ns is None or not takes_part(facts, node):
+            continue
+        started, opened_ns = observer.report.started_ns, observer.connection.opened_ns or facts.now_ns
+        # An uptime can be in whole seconds.
+        has_run = started.at_ns >= max(opened_ns, lost.last_ns - NS) and started.value < lost.since_ns - NS
+        is_known = any(span.is_past and span.node == node and span.last_ns > lost.since_ns for span in recent)
+        # If the connection stayed open, the process paused. Otherwise its machine was cut off from us, too.
+        if has_run and not is_known and cause == ("frozen" if opened_ns <= lost.since_ns else "partitioned"):
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} is back, and its process was not restarted.",
+                level=Health.HEALTHY,
+                since_ns=lost.since_ns,
+                until_ns=lost.last_ns,
+                is_probable=True,
+            )

@@ -23,9 +23,7 @@ from helios_desktop.core.model.sentences import as_sentence, members_text
 HEALTH: Final = "health"
 """The topic of all incidents that are not about a standing condition."""
 SILENCE: Final = frozenset({"unreachable", "not_responding"})
-DELAYS: Final = frozenset(
-    {"not_responding", "slow_network", "slow_replication", "slow_link", "slow_requests", "failed_requests"}
-)
+DELAYS: Final = frozenset({"not_responding", "slow_replication", "slow_requests", "failed_requests"})
 STALLS: Final = DELAYS | {"not_applying"}
 """For `Rule.explains`: what a member looks like if it is lost, if its messages are late, and if it is slow itself."""
 ON_HOST: Final = "ssh {host} "

@@ -51,7 +51,6 @@ CAPABILITIES: Final = Capabilities(
     is_own_process=True,
     lists_servers=True,
     detects_freeze=True,
-    checks_quorum=True,
     status_period_ns=STATUS_PERIOD_NS,
     contact_timeout_ns=18 * NS // 10,  # one interval between two scrapes, which can be a little short
     has_topics=False,

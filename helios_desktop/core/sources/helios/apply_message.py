@@ -107,7 +107,7 @@ def _with_counts(known: tuple[RequestCounts, ...], peer: PeerLatency, now_ns: in
     stats = peer.aggregated
     if stats is None:
         return ()
-    new = RequestCounts(now_ns, stats.count, stats.error_count or 0, stats.last_value_ms or 0.0, stats.min_value_ms)
+    new = RequestCounts(now_ns, stats.count, stats.error_count or 0, stats.avg_value_ms, stats.min_value_ms)
     last = known[-1] if known else None
     if last is None or new.answered < last.answered or new.failed < last.failed:
         return (new,)

@@ -131,7 +131,7 @@ def test_wildcard_address_is_no_machine() -> None:
 def test_address_from_a_server_cannot_change_a_command(host: str, command: str) -> None:
     state = PolledCluster(calm_s=1).state
     state = replace(state, members={"b": replace(state.members["b"], address=f"{host}:1")})
-    assert steps_for("blocked_messages", ["b"], state)[-1].command == command
+    assert steps_for("packet_loss", ["b"], state)[-1].command == command
 
 
 def test_command_has_the_members_own_address_not_that_of_a_tunnel_or_of_ssh() -> None:
@@ -206,8 +206,8 @@ def test_ping_runs_at_the_other_end_of_the_link(nodes: str, peer: str) -> None:
 
 
 def test_fault_of_the_whole_network_does_not_single_out_the_member_in_its_commands() -> None:
-    assert "use a only as an example" in steps_for("blocked_messages", "abc", over_ssh())[0].why
-    assert "example" not in steps_for("blocked_messages", "a", over_ssh())[0].why
+    assert "use a only as an example" in steps_for("packet_loss", "abc", over_ssh())[0].why
+    assert "example" not in steps_for("packet_loss", "a", over_ssh())[0].why
 
 
 _POD_LOG = "sudo sh -c 'tail -n 500 /var/log/pods/kube-system_etcd-*/etcd/*.log'"

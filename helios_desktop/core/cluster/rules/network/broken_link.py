@@ -1,92 +1,74 @@
-"""A member misses links to peers that run and take part. A cut and heavy packet loss look the same."""
+"""A member misses links to peers that run and take part. A cut and heavy packet loss look the same.
 
-from collections.abc import Iterator
+Links to a member that has come back get two minutes. A member is named only if the counts of all members single it out.
+"""
+
+from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import Final
 
-from msgspec.structs import replace
-
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.metrics import measured_members
-from helios_desktop.core.cluster.rules.network.not_reconnected import RECONNECT_NS, awaited_peers
+from helios_desktop.core.cluster.rules.metrics import measured_members, streak
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Graph, Rule, Step, is_measured
-from helios_desktop.core.model.health import LOST, Finding
-from helios_desktop.core.model.incident import Clue
+from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
 _FIRST_LINK_NS: Final = 6 * NS
 """After a member is back, its links can take this long even if all were counted: the count is only an upper limit."""
-_IN_TURN_NS: Final = 20 * NS
-"""Links that fail within this time have one cause."""
+_RECONNECT_NS: Final = 120 * NS
+"""Peers keep their old connections to a member until TCP sends again. Linux waits at most this long (`TCP_RTO_MAX`)."""
+_COUNTS: Final = 2
+"""The link to a member that fails is missing before anything else shows that, so the first count is not enough."""
+_COUNTS_WITHOUT_MEMBER: Final = 4  # by then, the other end has counted its links too: that takes up to 8 s
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    found = list(_missing_links(facts))
-    yield from found
-    back = {node for node, report in measured_members(facts) if _has_link_again(facts, node, report)} if found else ()
-    # One link has two ends, and a cut does not move.
-    if len(back) > 1 and len(nodes := sorted({*back, *(finding.nodes[0] for finding in found)})) > 2:
-        text = "Links fail in turn, for seconds at a time, probably because of packet loss."
-        clue = Clue(kind="broken_link:in_turn", text=text, message=found[0].evidence)
-        yield replace(found[0], nodes=tuple(nodes), text=text, clues=(clue,))
-
-
-def _has_link_again(facts: Facts, node: str, report: MemberReport) -> bool:
-    """Return whether the member has lately lost a link and got it back, while all members took part."""
+    reports = dict(measured_members(facts))
+    missing = {node: count for node, report in reports.items() if (count := _unexplained(facts, node, report)) > 0}
     peers = sum(member.is_started for member in facts.state.members.values()) - 1
-    recent = [
-        measurement
-        for measurement in report.measurements
-        if measurement.links is not None and facts.now_ns - measurement.at_ns <= _IN_TURN_NS
-    ]
-    lost_ns = [
-        measurement.at_ns
-        for measurement, after in pairwise(recent)
-        if (after.links or 0) < peers <= (measurement.links or 0)
-    ]
-    if not lost_ns or facts.evidence.missing_links(node):
-        return False
-    return all(_took_part(facts, member, lost_ns[-1], lost_ns[-1] - _FIRST_LINK_NS) for member in facts.members)
+    for node, count in missing.items():
+        nodes, report = _ends(facts, missing, peers), reports[node]
+        counts = streak(report, lambda measurement: measurement.links is not None and measurement.links < peers)
+        if len(counts) >= (_COUNTS if nodes else _COUNTS_WITHOUT_MEMBER) or facts.recent(cause="broken_link"):
+            text = f"{node} has no connection to {plural(count, 'running member')}."
+            since_ns = report.measurements[-1].links_since_ns
+            yield Finding(nodes=nodes, text=text, evidence=report.measured, since_ns=since_ns)
 
 
-def _missing_links(facts: Facts) -> Iterator[Finding]:
-    for node, report in measured_members(facts):
-        missing, since_ns = facts.evidence.missing_links(node), report.measurements[-1].links_since_ns
-        if not missing or since_ns is None or len(report.measurements) < 2:
-            continue
-        # The link to a member that fails is missing before anything else shows that, so the first count is not enough.
-        before, peers = report.measurements[-2], sum(member.is_started for member in facts.state.members.values()) - 1
-        if facts.recent(node, "broken_link") is None and (before.links is None or before.links >= peers):
-            continue
-        linked_ns = report.measurements[-1].linked_ns or 0
-        settled_ns = min(since_ns - _FIRST_LINK_NS, max(facts.now_ns - RECONNECT_NS, linked_ns))
-        absent = {member for member in facts.members if not _took_part(facts, member, since_ns, settled_ns)}
-        absent |= {
-            member for member, observer in facts.evidence.valid.items() if observer.report.reported_ns <= before.at_ns
-        }
-        absent |= awaited_peers(facts, node, report).keys()
-        if node not in absent and missing > len(absent):
-            text = f"{node} has no connection to {plural(missing - len(absent), 'running member')}."
-            yield Finding(nodes=(node,), text=text, evidence=report.measured, since_ns=since_ns)
+def _ends(facts: Facts, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
+    """Return the member that all missing links have in common, or both ends of a cut. A count names no peer."""
+    named = [node for node, count in missing.items() if count > 1 or facts.recent(node, "broken_link")]
+    if named:
+        return tuple(named)
+    if len(missing) == peers > 2:
+        return tuple(node for node, member in facts.state.members.items() if member.is_started and node not in missing)
+    # A cut does not come and go, and a follower that is cut from its leader is partitioned.
+    has_returned = any(
+        before.links is not None and before.links < (after.links or 0)
+        for node in facts.members
+        for before, after in pairwise(facts.evidence.measurements(node))
+    )
+    return tuple(missing) if len(missing) == 2 and not has_returned and facts.leadership.leader not in missing else ()
 
 
-def _took_part(facts: Facts, node: str, since_ns: int, settled_ns: int) -> bool:
-    """Return whether a member has responded since `since_ns`, and was neither lost nor started after `settled_ns`."""
-    if facts.members[node].is_lost or not facts.evidence.is_running(node, since_ns):
-        return False
-    if facts.leadership.exists and facts.evidence.has_no_leader(node):
-        return False  # it is about to count as partitioned
-    started = facts.evidence.observers[node].report.started_ns
-    if started is not None and started.value > settled_ns:
-        return False
-    for span in reversed(facts.state.role_spans.get(node, ())):
-        if span.role is None or span.reachability in LOST:
-            return False
-        if span.since_ns <= settled_ns:
-            break
-    return True
+def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
+    """Return how many more links a member misses than there are peers with another fault."""
+    evidence, last = facts.evidence, report.measurements[-1]
+    if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
+        return 0
+    settled_ns = min(last.links_since_ns - _FIRST_LINK_NS, max(facts.now_ns - _RECONNECT_NS, last.linked_ns or 0))
+    recent = (span for span in facts.state.recent_findings if span.last_ns > settled_ns)
+    present = {
+        member
+        for member, observer in evidence.valid.items()
+        if evidence.is_running(member, last.links_since_ns)
+        and observer.report.reported_ns > report.measurements[-2].at_ns
+        and (observer.report.started_ns is None or observer.report.started_ns.value <= settled_ns)
+        and not (facts.members[member].is_lost or (facts.leadership.exists and evidence.has_no_leader(member)))
+    } - {span.node for span in recent if span.is_lost or span.cause == "packet_loss"}
+    return evidence.missing_links(node) - (len(facts.members) - len(present)) if node in present else 0
 
 
 def _counts_links(facts: Facts, node: str) -> bool:

@@ -1,70 +1,111 @@
-"""Some requests of the leader keep failing while others work. Responses that come too late would look the same."""
+"""Some messages of a member arrive, but others do not.
+
+Some of the leader's requests keep failing. Or, for 4 s, a follower gets heartbeats but no entries, or a member can send
+nothing: then mostly large packets are dropped (MTU).
+"""
 
 from collections.abc import Iterator
 
-from helios_desktop.core.cluster.health.round_trips import (
-    LASTS_NS,
-    failed_share,
-    find_intervals,
-    find_trouble,
-    lossy_intervals,
-)
+from helios_desktop.core.cluster.health.round_trips import LASTS_NS, failed_share, find_intervals, lossy_intervals
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips
+from helios_desktop.core.cluster.rules.metrics import blocked_sending, covers, measured_members, start_ns, streak
+from helios_desktop.core.cluster.rules.network.blame import blame
+from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, takes_part
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import Clue
-from helios_desktop.core.model.sentences import members_text
+from helios_desktop.core.model.timestamps import NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    evidence, leader = facts.evidence, facts.leadership.leader
-    links = find_intervals(evidence, leader, facts.members)
-    found = find_trouble(evidence, leader, links, lossy_intervals)
-    if found is None:
-        return
-    percent = round(100 * failed_share([interval for peer in found.peers for interval in links[peer]]))
-    share = with_unit(max(1, percent), "%")
-    text = f"Up to {share} of the requests from {found.leader} to {members_text(found.peers)} fail."
-    if found.nodes == (found.leader,):
-        text += " All of its followers are affected."
-    yield Finding(
-        nodes=found.nodes,
-        text=text,
-        evidence=found.shown_by,
-        since_ns=found.since_ns,
-        is_probable=True,
-        clues=(Clue(kind="packet_loss", text=text, message=found.shown_by, value=float(percent)),),
-    )
+    if (leader := facts.leadership.leader) is not None:
+        yield from _failing_requests(facts, leader)
+        yield from _missing_entries(facts, leader)
+    for node, report in measured_members(facts):
+        if covers(facts, blocked := blocked_sending(facts, node, report)):
+            text = f"{node} gets the messages of its peers, but its own do not arrive."
+            yield Finding(
+                nodes=(node,), text=text, evidence=report.measured, since_ns=start_ns(blocked), is_probable=True
+            )
+
+
+def _failing_requests(facts: Facts, leader: str) -> Iterator[Finding]:
+    bad, is_good = {}, {}
+    for peer, intervals in find_intervals(facts.evidence, leader, facts.members).items():
+        is_good[peer] = len(intervals) > 1 and not failed_share(intervals)
+        if lossy := lossy_intervals(intervals):
+            percent = max(1, round(100 * failed_share(intervals)))
+            bad[peer] = Finding(
+                text=f"Up to {with_unit(percent, '%')} of the requests from {leader} to {peer} fail.",
+                evidence=facts.evidence.contacts(leader)[peer].observation,
+                since_ns=lossy[0].since_ns,
+                is_probable=True,  # responses that come too late look the same
+                value=float(percent),
+                lingers_ns=LASTS_NS,
+            )
+    return blame(facts, "packet_loss", bad, is_good)
+
+
+def _missing_entries(facts: Facts, leader: str) -> Iterator[Finding]:
+    led, reports = facts.evidence.status(leader), dict(measured_members(facts))
+    do_writes_wait = any(report.measurements[-1].pending for report in reports.values())
+    bad, is_good = {}, {}
+    for node, report in reports.items():
+        status = facts.evidence.status(node)
+        if node == leader or led is None or status is None or (status.leader, status.term) != (leader, led.term):
+            continue
+        empty = streak(report, lambda last: last.sent_bytes and not last.syncs and not last.is_receiving_snapshot)
+        is_good[node] = bool(report.measurements[-1].syncs)
+        if not covers(facts, empty) or not (do_writes_wait or (led.commit_index or 0) > (status.commit_index or 0)):
+            continue
+        # The entry must have had time to arrive.
+        due = (sent for sent in facts.evidence.measurements(leader) if sent.at_ns <= empty[-1].at_ns - NS)
+        if synced := [sent for sent in due if sent.syncs and (sent.since_ns or 0) >= start_ns(empty) - NS // 2]:
+            text = f"{node} responds to {leader}, but gets none of its entries."
+            bad[node] = Finding(text=text, evidence=report.measured, since_ns=start_ns(synced), is_probable=True)
+    return blame(facts, "packet_loss", bad, is_good)
+
+
+def _has_traffic(facts: Facts, node: str) -> bool:
+    has_synced = any(measurement.syncs for measurement in facts.evidence.measurements(node)[-2:])
+    return (has_synced and takes_part(facts, node)) or has_round_trips(facts, node)
 
 
 RULE = Rule(
     name="packet_loss",
     condition=_find,
-    reads="the leader's counts of requests that worked and failed, per follower",
-    rank=33,
+    reads="the leader's counts of failed requests; each member's log syncs, commit index, sent bytes and links",
+    rank=31,
     label="Losing packets",
-    active="{nodes} {is} {probably}losing packets",
-    resolved="{nodes} {was} {probably}losing packets{duration}",
-    why="lost packets have to be sent again, which delays the messages to and from a member",
-    begins="Requests began to fail",
-    ends="Requests worked again",
+    active="packets are {probably}being lost {where}",
+    resolved="packets were {probably}lost {where}{duration}",
+    why="lost packets delay messages, and a link that drops large packets delivers heartbeats, but not entries",
+    begins="Messages began to get lost",
+    ends="Messages arrived again",
     advice=(
         Step("Measure the packet loss between {ends}.", command="ping -c 50 -i 0.2 {host}"),
-        Step("Look for errors and dropped packets on its network interface.", command=ON_HOST + "ip -s link"),
+        Step(
+            "Send a large packet to {host} from the machines of the other members.",
+            "If only small ones arrive, the MTU is too high for a tunnel or a switch on the way.",
+            "ping -c 3 -M do -s 1472 {host}",
+        ),
+        Step("Compare the MTU of the members with that of the path,", "and let ICMP through.", "tracepath {host}"),
     ),
     review=(
         Step(
-            "Check what changed in the network at {at},",
-            "such as a cable, a route or a switch.",
+            "Check what changed in the network between {ends} at {at},",
+            "such as a firewall rule, a route or a switch.",
             ON_HOST + "journalctl {period}",
         ),
-        Step("Look for errors and dropped packets on its network interface.", command=ON_HOST + "ip -s link"),
+        Step(
+            "Check that large packets arrive now.",
+            "Run this on the machines of the other members.",
+            "ping -c 3 -M do -s 1472 {host}",
+        ),
     ),
-    can_see=has_round_trips,
-    disturbs=True,
-    lingers_ns=LASTS_NS,
-    is_about_network=True,
+    graphs=("syncs",),
+    can_see=_has_traffic,
     is_slowness=True,
-    explains=DELAYS,
+    disturbs=True,
+    is_about_network=True,
+    explains=DELAYS | {"broken_link"},
 )

@@ -3,8 +3,7 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.lost_members import loss, lost_members
-from helios_desktop.core.cluster.rules.probable_cause import in_hindsight
+from helios_desktop.core.cluster.rules.lost_members import in_hindsight, loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding, Reachability
 

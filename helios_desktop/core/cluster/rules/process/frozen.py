@@ -3,8 +3,7 @@
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
-from helios_desktop.core.cluster.rules.lost_members import is_silent, loss, lost_members
-from helios_desktop.core.cluster.rules.probable_cause import in_hindsight
+from helios_desktop.core.cluster.rules.lost_members import in_hindsight, is_silent, loss, lost_members
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.incident import Clue

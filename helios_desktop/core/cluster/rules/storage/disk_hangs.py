@@ -20,7 +20,7 @@ from helios_desktop.core.model.report import Measurement, MemberReport, Role
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
-    if facts.recent(cause="blocked_messages") is not None:
+    if facts.recent(cause="packet_loss") is not None:
         return  # a member whose connections are blocked sends and syncs nothing either
     for node, report in measured_members(facts):
         still = _standstill_in_term(facts, report)

@@ -161,7 +161,7 @@ def _waiting_fault(member: MemberLines, burst: Lines, lost: FaultTimes, *, is_al
     if is_alone and not any(line.msg == SLOW_APPLY for line in meanwhile):
         cause, text = "disk_hangs", f"{text} It has no peers to wait for, and none is slow to apply."
     elif unsent and not lost.overlap("", since_ns, until_ns):
-        cause, text, worst = "blocked_messages", f"{text} Its connections to its peers take no more data.", unsent[0]
+        cause, text, worst = "packet_loss", f"{text} Its connections to its peers take no more data.", unsent[0]
     else:
         text += " The log does not show why."
     is_probable = cause != "failed_requests"

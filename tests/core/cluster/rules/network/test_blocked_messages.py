@@ -12,8 +12,8 @@ def test_followers_that_get_no_entries_are_named_and_the_leader_if_all_do(follow
     if followers == "bc":
         cluster.change("a", commits=False, pending=4)
     cluster.run(8)
-    assert cluster.found == [("blocked_messages", named)]
+    assert cluster.found == [("packet_loss", named)]
     assert cluster.incidents[0].main.is_probable
     cluster.change("abc", syncs=10, commits=True, pending=0)
     cluster.run(32)
-    assert cluster.story == [("blocked_messages", named, True)]
+    assert cluster.story == [("packet_loss", named, True)]

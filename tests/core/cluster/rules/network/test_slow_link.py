@@ -19,12 +19,12 @@ def test_link_that_became_slow_is_named_by_its_two_ends() -> None:
     assert cluster.state.health.headline == "The network between a and b is slow (round trips of 240\xa0ms)"
     cluster.change("ab", round_trip_ms=80)
     cluster.run(57)
-    assert cluster.story == [("slow_link", "ab", True)]
+    assert cluster.story == [("slow_replication", "ab", True)]
 
 
 def test_slow_link_between_followers_is_a_note() -> None:
     cluster = publishing("bc", 600, 610)
-    assert (cluster.found, cluster.state.health.level) == ([("slow_link", "bc")], Health.HEALTHY)
+    assert (cluster.found, cluster.state.health.level) == ([("slow_replication", "bc")], Health.HEALTHY)
 
 
 def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link() -> None:
@@ -39,7 +39,7 @@ def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster
     cluster.run(10)
     cluster.change("abc", round_trip_ms=300)
     cluster.run(52)
-    assert cluster.story == [("slow_network", "abc", is_over)]
+    assert cluster.story == [("slow_replication", "abc", is_over)]
 
 
 def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> None:
@@ -48,7 +48,7 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
     cluster.run(10)
     cluster.change("abc", pending=1)
     cluster.run(30)
-    assert cluster.story == [("slow_network", "abc", True)]
+    assert cluster.story == [("slow_replication", "abc", True)]
 
 
 @pytest.mark.parametrize(

@@ -55,7 +55,7 @@ def outage(until_s: int) -> LoggedOutage:
         ([said(107, READ_TIMEOUT, {"timeout": "7s"})], ("failed_requests", 100, 107)),
         ([request(103, "3s"), request(150, "3s")], ("slow_requests", 100, 150)),
         ([request(at_s, "1s") for at_s in range(101, 121)], ("slow_requests", 100, 120)),
-        ([*FAILING, UNSENT], ("probably blocked_messages", 100, 140)),
+        ([*FAILING, UNSENT], ("probably packet_loss", 100, 140)),
         ([rejected(at_s) for at_s in range(100, 121)], ("failed_handshakes", 100, 120)),
         (
             [rejected(at_s, "remote error: tls: bad certificate") for at_s in range(1, 300, 30)],

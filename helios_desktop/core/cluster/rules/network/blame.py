@@ -1,0 +1,26 @@
+"""At which end of the leader's links the trouble is."""
+
+from collections.abc import Iterator, Mapping
+
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.model.health import Finding
+
+
+def blame(facts: Facts, cause: str, bad: Mapping[str, Finding], is_good: Mapping[str, bool]) -> Iterator[Finding]:
+    """Yield the findings about the leader's links, each with the member that the other links single out, if any.
+
+    bad:     a finding without members, per follower whose link is bad
+    is_good: per follower whose link is measured, whether that clearly works
+    """
+    leader = facts.leadership.leader or ""
+    others = [is_good[peer] for peer in is_good.keys() - bad.keys()]
+    unexplained = [peer for peer in bad if not any(others) and facts.recent(peer, cause) is None]
+    for peer, finding in bad.items():
+        if peer not in unexplained:
+            yield replace(finding, nodes=(peer,))
+        elif len(unexplained) > 1 or facts.recent(leader, cause):
+            yield replace(finding, nodes=(leader,))
+        elif not others:  # otherwise, their next report decides
+            yield finding
