@@ -19,6 +19,8 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from tests.tools.lab.replay import SUFFIX, replay
+from tests.tools.sequences.recording import RECORDINGS, read_recording
 
 CHANGES = {
     "open": ConnectionChange(Phase.LIVE),
@@ -65,3 +67,15 @@ def test_stall_after_a_snapshot_is_a_critical_incident() -> None:
 )
 def test_writes_from_before_a_stall_or_a_restart_prove_nothing(name: str, since_s: int) -> None:
     assert {one.health.writes for one in states(name)[since_s:]} <= {Writes.STOPPED, Writes.UNKNOWN}
+
+
+def test_last_responses_of_killed_followers_do_not_make_the_cluster_healthy() -> None:
+    recording = read_recording(RECORDINGS / f"go-both-followers-killed{SUFFIX}")
+    kill, rows = recording.truth.faults[0], replay(recording.observations, recording.zero_ns)
+    assert {row.level for row in rows if kill.since + 2 < row.at < kill.until} == {"unknown", "critical"}
+
+
+def test_frozen_leader_is_dated_by_its_last_message() -> None:
+    recording = read_recording(RECORDINGS / f"go-leader-frozen{SUFFIX}")
+    (fault,) = recording.history().faults
+    assert fault.since == pytest.approx(recording.truth.faults[0].since, abs=3)

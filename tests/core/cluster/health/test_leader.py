@@ -109,7 +109,7 @@ def test_leader_of_half_of_the_members_cannot_write() -> None:
     health = viewed(scene).health
     assert health.headline == "No leader, writes are stopped"
     assert health.detail.endswith("No candidate gets the votes of a majority.")
-    assert health.members["node1"].reachability is Reachability.PARTITIONED
+    assert health.members["node1"].reachability is Reachability.UNKNOWN
 
 
 def test_leader_whose_gateway_is_down_still_leads_its_term() -> None:

@@ -105,7 +105,7 @@ def test_writes_that_time_out_on_one_member_do_not_make_the_others_slow(failed: 
         cluster.change("c", pending=pending, failed=failed)
         cluster.run(2)
     assert [one.nodes for one in cluster.state.health.findings if one.cause == "slow_writes"] == [troubled]
-    assert (("slow_replication", "abc") in cluster.found) == (not failed)
+    assert (("slow_replication", "") in cluster.found) == (not failed)
 
 
 def test_bad_network_is_not_over_after_a_few_calm_seconds() -> None:

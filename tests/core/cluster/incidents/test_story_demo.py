@@ -89,9 +89,9 @@ CASES = {
     "freeze": Case(Freeze, Thaw, "frozen"),
     "partition": Case(lambda node: Partition((node,)), heal, "partitioned"),
     "one way": Case(lambda node: Partition((node,), one_way=True), heal, "partitioned"),
-    "latency": Case(lambda node: Slow(200, node), heal, "slow_replication", "the disk or the network"),
+    "latency": Case(lambda node: Slow(200, node), heal, "slow_replication", "round trips of 400\xa0ms"),
     "slow disk": Case(
-        lambda node: SlowDisk(node, 500), lambda node: SlowDisk(node, 0), "slow_replication", "probably the disk"
+        lambda node: SlowDisk(node, 500), lambda node: SlowDisk(node, 0), "slow_replication", "round trips of 500\xa0ms"
     ),
     "loss": Case(lambda node: Lose(0.5, node), heal, "packet_loss"),
 }

@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, streak
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Graph, Rule, Step, is_measured
 from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.incident import CALM_NS
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
@@ -39,7 +40,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _ends(facts: Facts, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
     """Return the member that all missing links have in common, or both ends of a cut. A count names no peer."""
-    named = [node for node, count in missing.items() if count > 1 or facts.recent(node, "broken_link")]
+    named = [node for node, count in missing.items() if count > 1 or facts.recent(node, "broken_link", CALM_NS)]
     if named:
         return tuple(named)
     if len(missing) == peers > 2:
@@ -58,8 +59,10 @@ def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
     evidence, last = facts.evidence, report.measurements[-1]
     if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
         return 0
-    settled_ns = min(last.links_since_ns - _FIRST_LINK_NS, max(facts.now_ns - _RECONNECT_NS, last.linked_ns or 0))
-    recent = (span for span in facts.state.recent_findings if span.last_ns > settled_ns)
+    settled_ns = back_ns = last.links_since_ns - _FIRST_LINK_NS
+    if not facts.recent(node, "broken_link", _RECONNECT_NS):
+        back_ns = min(settled_ns, max(facts.now_ns - _RECONNECT_NS, last.linked_ns or 0))
+    recent = (span for span in facts.state.recent_findings if span.last_ns > back_ns)
     present = {
         member
         for member, observer in evidence.valid.items()

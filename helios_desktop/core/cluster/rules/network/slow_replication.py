@@ -22,6 +22,7 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import PeerRoundTrip, Sourced
 from helios_desktop.core.model.timestamps import NS
 
+_REPORTS: Final = 3  # a single stall can raise the means of two successive reports
 _LONG_MS: Final = 150  # as in etcd's own alert rules
 _TIMES_USUAL: Final = 3  # our choice, so that distance alone is not slow
 _PROBE_NS: Final = 30 * NS
@@ -45,12 +46,14 @@ def _slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns:
 def _slow_requests(facts: Facts, leader: str) -> Iterator[Finding]:
     links, bad = find_intervals(facts.evidence, leader, facts.members), {}
     for peer, intervals in links.items():
-        if slow := slow_intervals(intervals):
+        if len(slow := slow_intervals(intervals)) >= _REPORTS:
             ms, report = median(interval.mean_ms for interval in slow), facts.evidence.contacts(leader)[peer]
             bad[peer] = _slow_link(leader, peer, ms, report.observation, slow[0].since_ns)
     # A link that is just below the limit does not clear the leader.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
-    is_good = {peer: all(0 < last.mean_ms < good_ms for last in intervals[-3:]) for peer, intervals in links.items()}
+    is_good = {
+        peer: all(0 < last.mean_ms < good_ms for last in intervals[-_REPORTS:]) for peer, intervals in links.items()
+    }
     return blame(facts, "slow_replication", bad, is_good)
 
 
@@ -122,7 +125,7 @@ RULE = Rule(
     ),
     review=(
         Step(
-            "Check what was loading the disk or the network of {host} at {at},",
+            "Check what was loading the disks, or the network between {ends}, at {at},",
             "such as a backup.",
             ON_HOST + "journalctl {period}",
         ),

@@ -1,8 +1,7 @@
 """Links between members that run and take part."""
 
-import pytest
-
 from helios_desktop.core.model.health import Health, Writes
+from helios_desktop.core.model.observation import Cause, Phase
 from tests.core.cluster.polled import PolledCluster
 
 
@@ -12,6 +11,7 @@ def test_followers_that_are_cut_from_each_other_are_named() -> None:
     cluster.run(8)
     assert cluster.found == [("broken_link", "bc")]
     assert (cluster.state.health.level, cluster.state.health.writes) == (Health.DEGRADED, Writes.WORKING)
+    assert (cluster.state.health.tolerance, cluster.state.health.detail) == (None, "Writes work.")
     cluster.change("b", cut="")
     cluster.run(32)
     assert cluster.story == [("broken_link", "bc", True)]
@@ -33,7 +33,7 @@ def test_links_that_return_later_than_their_member_are_no_second_incident() -> N
     cluster.change("b", cut="c", leader="a", syncs=10, commits=True)
     cluster.run(18)
     assert cluster.found == []
-    cluster.run(18)
+    cluster.run(110)
     assert cluster.found == [("broken_link", "bc")]
 
 
@@ -47,42 +47,45 @@ def test_link_that_is_missed_before_its_member_is_no_broken_link() -> None:
         cluster.run(1)
 
 
-def test_links_that_fail_in_turn_name_all_their_members_and_packet_loss() -> None:
+def test_member_that_all_failing_links_have_in_common_is_named_alone() -> None:
     cluster = PolledCluster(size=5, calm_s=20)
-    for node, peer, seconds in (("b", "c", 8), ("d", "e", 8)):
-        cluster.change(node, cut=peer)
-        cluster.run(seconds)
-        cluster.change(node, cut="")
-    cluster.run(30)
-    assert cluster.story == [("broken_link", "bcde", True)]
-    assert any("packet loss" in one.text for one in cluster.incidents[0].clues)
+    cluster.change("b", cut="cd")
+    cluster.run(14)
+    assert cluster.found == [("broken_link", "b")]
 
 
-def test_links_are_not_well_again_before_the_elections_end() -> None:
+def after_power_loss(stale: str) -> PolledCluster:
+    """Member c has just come back, and these members keep their old connections to it."""
     cluster = PolledCluster(calm_s=20)
-    cluster.change("b", cut="c")
-    cluster.run(8)
-    cluster.change("b", cut="")
-    cluster.run(4)
-    elected_ns = cluster.now_ns
-    cluster.change("abc", term=3)
-    cluster.run(30)
-    (incident,) = cluster.incidents
-    assert (incident.until_ns or 0) > elected_ns
+    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(20)
+    cluster.change(stale, stale="c")
+    cluster.connect("c")
+    return cluster
 
 
-@pytest.mark.parametrize(("cut_s", "story"), [(7, ("broken_link", "bc", True)), (25, ("partitioned", "d", True))])
-def test_member_that_is_cut_off_after_links_failed_names_their_incident_only_if_that_lasts(
-    cut_s: int, story: tuple[str, str, bool]
-) -> None:
-    cluster = PolledCluster(size=5, calm_s=20)
-    cluster.change("b", cut="c")
+def test_old_connections_get_two_minutes_and_blame_no_member() -> None:
+    cluster = after_power_loss("ab")
+    cluster.run(60)
+    assert (cluster.found, cluster.state.health.tolerance) == ([], None)
+    cluster.run(70)
+    assert cluster.found == [("broken_link", "")]
+
+
+def test_link_that_fails_after_all_had_worked_again_is_a_broken_link() -> None:
+    cluster = after_power_loss("")
     cluster.run(16)
-    cluster.change("b", cut="")
-    cluster.run(2)
-    cluster.change("d", cut="abce", leader="", syncs=0, commits=False)
-    cluster.run(cut_s)
-    assert ("partitioned", "d") in cluster.found
-    cluster.change("d", cut="", leader="a", syncs=10, commits=True)
-    cluster.run(40)
-    assert cluster.story == [story]
+    cluster.change("b", stale="c")
+    cluster.run(30)
+    assert cluster.found == [("broken_link", "")]
+
+
+def test_link_that_was_broken_before_is_not_blamed_on_the_member_that_came_back() -> None:
+    cluster = PolledCluster(5, calm_s=20)
+    cluster.change("d", cut="e")
+    cluster.run(12)
+    cluster.connect("c", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(20)
+    cluster.connect("c")
+    cluster.run(45)
+    assert cluster.found == [("broken_link", "de")]

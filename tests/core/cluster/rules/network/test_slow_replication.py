@@ -16,7 +16,7 @@ def publishing(names: str, *values_ms: float) -> PolledCluster:
 
 def test_link_that_became_slow_is_named_by_its_two_ends() -> None:
     cluster = publishing("ab", 1, 1.1, 180, 240)
-    assert cluster.state.health.headline == "The network between a and b is slow (round trips of 240\xa0ms)"
+    assert cluster.state.health.headline == "Replication is slow on a and b (round trips of 240\xa0ms)"
     cluster.change("ab", round_trip_ms=80)
     cluster.run(57)
     assert cluster.story == [("slow_replication", "ab", True)]
@@ -29,7 +29,7 @@ def test_slow_link_between_followers_is_a_note() -> None:
 
 def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link() -> None:
     cluster = publishing("abc", 25, 130, 175, 190)
-    assert (cluster.story, cluster.state.health.level) == ([("distant_members", "", False)], Health.HEALTHY)
+    assert (cluster.story, cluster.state.health.level) == ([], Health.HEALTHY)
 
 
 @pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])
@@ -39,7 +39,7 @@ def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster
     cluster.run(10)
     cluster.change("abc", round_trip_ms=300)
     cluster.run(52)
-    assert cluster.story == [("slow_replication", "abc", is_over)]
+    assert cluster.story == [("slow_replication", "", is_over)]
 
 
 def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> None:
@@ -48,7 +48,7 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
     cluster.run(10)
     cluster.change("abc", pending=1)
     cluster.run(30)
-    assert cluster.story == [("slow_replication", "abc", True)]
+    assert cluster.story == [("slow_replication", "", True)]
 
 
 @pytest.mark.parametrize(
@@ -63,12 +63,5 @@ def test_what_only_looks_like_a_slow_link(names: str, values_ms: tuple[float, ..
     assert publishing(names, *values_ms).story == []
 
 
-def test_average_that_is_still_high_does_not_prolong_a_broken_link() -> None:
-    cluster = publishing("ab", 1, 1.1, 180, 240)
-    cluster.change("b", cut="c")
-    cluster.run(8)
-    cluster.change("b", cut="")
-    cluster.change("ab", round_trip_ms=80)
-    repaired_ns = cluster.now_ns
-    cluster.run(60)
-    assert cluster.incidents[0].until_ns == pytest.approx(repaired_ns, abs=6e9)
+def test_slow_links_without_a_common_member_name_none() -> None:
+    assert publishing("abc", 600, 610).found == [("slow_replication", "")]

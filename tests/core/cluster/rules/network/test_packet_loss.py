@@ -5,8 +5,8 @@ import pytest
 from tests.core.cluster.polled import PolledCluster
 
 
-@pytest.mark.parametrize(("followers", "named"), [("b", "b"), ("bc", "abc")])
-def test_followers_that_get_no_entries_are_named_and_the_leader_if_all_do(followers: str, named: str) -> None:
+@pytest.mark.parametrize(("followers", "named"), [("b", "b"), ("bc", "a")])
+def test_followers_that_get_no_entries_are_named_but_only_the_leader_if_all_do(followers: str, named: str) -> None:
     cluster = PolledCluster()
     cluster.change(followers, syncs=0, commits=False)
     if followers == "bc":
