@@ -59,9 +59,8 @@ def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
     evidence, last = facts.evidence, report.measurements[-1]
     if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
         return 0
-    settled_ns = back_ns = last.links_since_ns - _FIRST_LINK_NS
-    if not facts.recent(node, "broken_link", _RECONNECT_NS):
-        back_ns = min(settled_ns, max(facts.now_ns - _RECONNECT_NS, last.linked_ns or 0))
+    settled_ns = last.links_since_ns - _FIRST_LINK_NS
+    back_ns = min(settled_ns, max(facts.now_ns - _RECONNECT_NS, last.linked_ns or 0))
     recent = (span for span in facts.state.recent_findings if span.last_ns > back_ns)
     present = {
         member

@@ -88,4 +88,6 @@ def test_link_that_was_broken_before_is_not_blamed_on_the_member_that_came_back(
     cluster.run(20)
     cluster.connect("c")
     cluster.run(45)
+    assert ("broken_link", "de", False) in cluster.story
+    cluster.run(80)
     assert cluster.found == [("broken_link", "de")]
