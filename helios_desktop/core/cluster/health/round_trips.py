@@ -21,6 +21,7 @@ _ALWAYS_SLOW_MS: Final = 350.0
 """Our choice: a shorter round trip can be normal between continents, and only counts if the link was much faster."""
 LASTS_NS: Final = 5 * NS // 2
 """How long round trips must be slow, or requests must work again, to count. Our choice, to ignore single spikes."""
+MIN_SLOW: Final = 3  # a single stall can raise the means of two successive intervals
 _MIN_LOSSY: Final = 4
 """Our choice: in a short cut, only the intervals at the two ends have both successful and failed requests."""
 
@@ -70,7 +71,7 @@ def _interval(old: RequestCounts, new: RequestCounts) -> Interval:
 def slow_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:
     """Return the last intervals if their round trips have been slow for some time; otherwise none."""
     slow = list(takewhile(lambda interval: interval.is_slow, reversed(intervals)))[::-1]
-    return slow if len(slow) > 1 and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
+    return slow if len(slow) >= MIN_SLOW and slow[-1].at_ns - slow[0].since_ns >= LASTS_NS else ()
 
 
 def lossy_intervals(intervals: Sequence[Interval]) -> Sequence[Interval]:

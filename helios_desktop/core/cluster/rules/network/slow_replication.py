@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.round_trips import find_intervals, slow_intervals
+from helios_desktop.core.cluster.health.round_trips import MIN_SLOW, find_intervals, slow_intervals
 from helios_desktop.core.cluster.health.writes import BEYOND_DISTANCE_MS, is_behind, is_starved, slow_wait_s, waiting_s
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.network.blame import blame
@@ -22,7 +22,6 @@ from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.report import PeerRoundTrip, Sourced
 from helios_desktop.core.model.timestamps import NS
 
-_REPORTS: Final = 3  # a single stall can raise the means of two successive reports
 _LONG_MS: Final = 150  # as in etcd's own alert rules
 _TIMES_USUAL: Final = 3  # our choice, so that distance alone is not slow
 _PROBE_NS: Final = 30 * NS
@@ -46,13 +45,13 @@ def _slow_link(node: str, peer: str, ms: float, evidence: Observation, since_ns:
 def _slow_requests(facts: Facts, leader: str) -> Iterator[Finding]:
     links, bad = find_intervals(facts.evidence, leader, facts.members), {}
     for peer, intervals in links.items():
-        if len(slow := slow_intervals(intervals)) >= _REPORTS:
+        if slow := slow_intervals(intervals):
             ms, report = median(interval.mean_ms for interval in slow), facts.evidence.contacts(leader)[peer]
             bad[peer] = _slow_link(leader, peer, ms, report.observation, slow[0].since_ns)
     # A link that is just below the limit does not clear the leader.
     good_ms = min((finding.value or 0 for finding in bad.values()), default=0) / 2
     is_good = {
-        peer: all(0 < last.mean_ms < good_ms for last in intervals[-_REPORTS:]) for peer, intervals in links.items()
+        peer: all(0 < last.mean_ms < good_ms for last in intervals[-MIN_SLOW:]) for peer, intervals in links.items()
     }
     return blame(facts, "slow_replication", bad, is_good)
 
