@@ -19,7 +19,7 @@ from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Health, Reachability, Writes
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import CALM_NS, Incident
 from helios_desktop.core.model.observation import RECEIVING
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
@@ -59,7 +59,8 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
         unknown.add("incident")
     spans = (span for incident in state.open_incidents for span in incident.spans)
     # After a member is back, the monitor needs a while to connect to it again.
-    nodes = {span.node for span in spans if span.is_lost and (span.is_open or not are_all_lost)}
+    since_ns = state.now_ns - (0 if are_all_lost else CALM_NS)
+    nodes = {span.node for span in spans if span.is_lost and (span.is_open or span.last_ns > since_ns)}
     conditions = (*_lost_observers(missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
     return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
 
@@ -98,7 +99,9 @@ def _open_incidents(state: ClusterState) -> Iterator[Condition]:
         if incident.severity <= Severity.NOTICE:
             continue
         rule = RULES.get(incident.cause)
-        is_complete = health.writes is Writes.WORKING or (rule and rule.mentions_writes and incident.over_ns is None)
+        is_complete = health.writes is Writes.WORKING or (
+            rule and rule.mentions_writes and incident.main.until_ns is None
+        )
         text = incident.sentence if is_complete else f"{incident.sentence} {writes_text}"
         severity, due, named = find_urgency(incident, news_since_ns(state))
         yield Condition("incident", incident.subject, text, severity, incident.since_ns, incident.nodes, due, named)

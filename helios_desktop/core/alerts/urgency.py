@@ -48,7 +48,9 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
         else:
             *earlier, last = runs(spans)
             times = min(1 + sum(map(_has_lasted, earlier)), _MAX_REPEATS)
-            name, has_lasted = f"{trouble} {times}", _has_lasted(spans if times == 1 else last)
+            has_lasted = _has_lasted(spans if times == 1 else last)
+            # An earlier blip may have been mentioned beside other trouble, which must not mute this loss.
+            name = f"{trouble} {times} again" if earlier else f"{trouble} {times}"
         if has_lasted:
             is_critical = _has_lasted([span for span in spans if span.severity is Severity.CRITICAL])
             severity = max(severity, Severity.CRITICAL if is_critical else Severity.WARNING)

@@ -142,7 +142,7 @@ def _upgrade_from_0_2_0(state: object) -> None:
     """Change the decoded JSON of a state of 0.2.0 to the present layout, in place. Any other JSON stays as it is."""
     if not isinstance(state, dict) or "recent_findings" in state:
         return
-    state["recent_findings"] = []
+    state.update(recent_findings=[], late_ns=0, last_sleep=None)
     if isinstance(incidents := state.get("open_incidents"), list):
         state["open_incidents"] = list(map(upgraded_incident, incidents))
     observers = state.get("observers")

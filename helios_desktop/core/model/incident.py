@@ -195,7 +195,7 @@ class Span(Struct, frozen=True, gc=False, kw_only=True, omit_defaults=True):
     found_ns: int
     last_ns: int
     """The first and the last tick at which the rule fired."""
-    held_s: float = 0
+    held_s: Annotated[float, Meta(ge=0, le=1e10)] = 0
     """For how long the rule was seen to fire. Time in which the monitor slept hardly counts."""
     lingers_ns: int = 0
     """For how long the rule keeps firing after the trouble."""

@@ -185,10 +185,10 @@ async def test_gateway_that_takes_over_sends_only_what_is_missing(chat: Chat, *,
         second.is_sending = False
         second.notifier.merge(first.notifier.shared_log)
         second.run(10, but=("node3",))
-        second.run(40)
+        second.run(15)
         assert await delivered(second, chat) == []
         second.is_sending = True
-        second.run(1)
+        second.run(25)
         bodies = await delivered(second, chat)
     assert statuses(bodies) == ["active", "resolved"][was_delivered:]
     assert {body["id"] for body in bodies} == set(first.notifier.shared_log)
@@ -199,7 +199,7 @@ async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat:
     async with running(AlertSettings(webhook=webhook)) as first, running(AlertSettings(webhook=chat.url)) as second:
         second.is_sending = False
         bodies = []
-        for stopped, expected in ((("node3",), []), *[((), ["active"])] * 2, ((), ["active", "resolved"])):
+        for stopped, expected in ((("node3",), []), *[((), ["active"])] * 3, ((), ["active", "resolved"])):
             for one, other in ((second, first), (first, second)) * 4:
                 one.run(5, but=stopped)
                 other.notifier.merge(one.notifier.shared_log)

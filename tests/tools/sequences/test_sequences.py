@@ -17,12 +17,11 @@ from tests.tools.truth.sequence import SequenceRun
 KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     # Packet loss shows only for a moment, in which the member has no leader.
     "etcd-6": ["wrong cause: loss of n2 (127 to 158 s) is called partitioned"],
-    # The noise of cloud disks is taken for a slow network, or prolongs a slow disk.
+    # The noise of cloud disks is taken for a slow network.
     "etcd-7": [
         "invented fault of the cluster: cluster probably slow_replication (47 to 49 s)",
         "invented fault of the cluster: cluster probably slow_replication (235 to 241 s)",
     ],
-    "etcd-8": ["wrong time: n2 slow_disk (-11 to 55 s)"],
     # A long election is not proved to be an outage.
     "go-leader-killed": ["long outage without a critical alert: outage of 21.6 s (30 to 52 s)"],
     # A partition is missed beside another fault.

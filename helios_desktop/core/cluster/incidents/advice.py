@@ -64,7 +64,8 @@ def steps(incident: Incident, state: ClusterState, time_text: TimeText, over_ns:
     by_cause: dict[str, list[Step]] = {}
     for fault in (fault for fault in faults if fault.cause not in by_cause):
         dated = replace(fault, until_ns=fault.until_ns or over_ns)
-        by_cause[fault.cause] = _fault_steps(dated, nodes_of(incident.alike(fault)), incident.clues, state, time_text)
+        nodes = sorted(nodes_of(incident.alike(fault)), key=fault.node.__ne__)  # the times are those of the first
+        by_cause[fault.cause] = _fault_steps(dated, nodes, incident.clues, state, time_text)
     main, *others = by_cause.values()
     return [*main, *(step for own in others for step in own[:1])]
 

@@ -105,7 +105,9 @@ def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
     solid = [found for found in causes if found.is_essential or found.held_s >= _FLICKER_S] or causes
 
     def counts(found: _Candidate) -> bool:
-        longest_s = max(other.held_s for other in solid if other.node == found.node and other.touches(found))
+        longest_s = max(
+            (other.held_s for other in solid if other.node == found.node and other.touches(found)), default=0
+        )
         return found.is_essential or found.held_s >= min(_MEANINGFUL_S, _MEANINGFUL_SHARE * longest_s)
 
     return list(filter(counts, solid))

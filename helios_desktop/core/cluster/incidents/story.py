@@ -240,7 +240,8 @@ def _why(incident: Incident, rule: Rule, *, is_lasting: bool) -> str:
     # The votes are those of the cluster, so they say something only about an incident whose members are lost.
     is_loss = any(clue.kind == LOST_CLUE for clue in incident.clues) and not incident.is_planned
     if votes is not None and is_loss and votes.left < votes.quorum and (outage is None or outage.is_proved):
-        return f"{why} That left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
+        cause = "That" if len(part) == len(incident.faults) else "At their worst, the faults"
+        return f"{why} {cause} left {votes.left} of {plural(votes.voters, 'vote')}, and a leader needs {votes.quorum}."
     if any(fault.was_leader for fault in part) and incident.new_leader not in (None, *incident.nodes):
         return f"{why} The other members elected a new leader."
     if (

@@ -94,7 +94,7 @@ def test_each_rule_has_a_story(cause: str, nodes: tuple[str, ...]) -> None:
 def test_stop_with_a_known_end_does_not_suggest_a_lost_machine(clue: str, words: str) -> None:
     clues = (Clue(kind=clue, node="n1"),)
     incident = incident_of(cause="stopped", nodes=("n1",), since_ns=NS)
-    story = incident_story(replace(incident, until_ns=9 * NS, clues=clues), ClusterState(), UTC)
+    story = incident_story(replace(incident.cut_off(9 * NS), clues=clues), ClusterState(), UTC)
     assert story.why.endswith(f" {words}.")
     assert story.steps
     assert not any("power loss" in step.why or "machine" in step.what for step in story.steps)
@@ -274,6 +274,6 @@ def test_lasting_incident_has_one_duration_that_only_grows() -> None:
         for incident in state.open_incidents:
             if state.health.headline.endswith("frozen") and incident.cause == "frozen":
                 seen.add(headline_since_ns(state, state.health))
-                so_far = f"({length_text(incident.since_ns, state.now_ns)} so far)"
-                assert (seen, incident_story(incident, state, UTC).duration) == ({incident.since_ns}, so_far)
+                so_far = f"({length_text(incident.main.since_ns, state.now_ns)} so far)"
+                assert (seen, incident_story(incident, state, UTC).duration) == ({incident.main.since_ns}, so_far)
     assert seen

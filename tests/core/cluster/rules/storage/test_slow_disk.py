@@ -65,8 +65,8 @@ def test_incident_ends_with_the_last_slow_measurement() -> None:
     cluster.change("b", sync_ms=2)
     cluster.run(30)
     (incident,) = cluster.incidents
-    assert incident.until_ns is not None
-    assert abs(incident.until_ns - repaired_ns) <= NS
+    assert incident.over_ns is not None
+    assert abs(incident.over_ns - repaired_ns) <= NS
 
 
 @pytest.mark.parametrize("period_s", [10, 20])
