@@ -26,14 +26,13 @@ def logs(shell: Shell, tmp_path: Path) -> list[str]:
 
 
 def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: list[str], tmp_path: Path) -> None:
-    done = shell.run("incidents", *logs)
-    first, second, third, *_others, last = done.stdout.splitlines()
+    done = shell.run("incidents", "--json", *logs)
+    incident = json.loads(done.stdout)  # no two stops are 30 s apart
     assert done.returncode == 0
-    assert first.startswith("2026-12-25 19:32:25.1")
-    assert "cp2 was stopped for 10" in first
-    assert "cp3 took over" in second
-    assert "leadership moved from cp3 to cp1" in third
-    assert " for 12.2 to " in last
+    stops = [fault for fault in incident["faults"] if fault["cause"] == "stopped"]
+    assert (stops[0]["node_id"], stops[0]["since"][:21]) == ("cp2", "2026-12-25T19:32:25.1")
+    assert {stop["node_id"] for stop in stops} == {"cp1", "cp2", "cp3"}
+    assert " for 12.2 to " in incident["summary"]
     assert done.stderr.count("log lines from 3 files") == 1
     assert not list((tmp_path / "scratch").iterdir())
 

@@ -108,6 +108,13 @@ def test_brief_slowness_is_never_announced_however_often_it_comes() -> None:
         assert cluster.hold(8, "overload b") == cluster.hold(15) == []
 
 
+def test_blip_beside_another_loss_does_not_mute_a_later_death() -> None:
+    cluster = Findings()
+    cluster.hold(3, "stopped b")
+    assert len(cluster.hold(1, "stopped b", "unreachable c") + cluster.hold(40, "stopped b")) == 1
+    assert len(cluster.hold(5, "stopped b", "stopped c")) == 1
+
+
 def test_same_loss_is_announced_at_most_twice() -> None:
     cluster = Findings()
     assert [len(cluster.hold(10, "frozen b") + cluster.hold(10)) for _time in range(4)] == [1, 1, 0, 0]

@@ -29,6 +29,8 @@ def _find(facts: Facts) -> Iterator[Finding]:
         was_stuck = facts.recent(node, "not_applying") is not None
         if is_behind(facts.evidence, node) and steps > was_stuck:
             is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))
+            if was_stuck and is_shrinking:
+                continue  # it may only be catching up
             waiting = max(status.unapplied for status in behind)
             yield Finding(
                 nodes=(node,),
@@ -37,7 +39,6 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 since_ns=behind[0].after_ns,
                 detail=f"{count_text(waiting)} behind",
                 value=waiting,
-                is_probable=was_stuck and is_shrinking,  # it may only be catching up
             )
 
 

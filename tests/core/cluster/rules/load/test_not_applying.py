@@ -23,4 +23,4 @@ def test_member_that_applies_again_is_overloaded_unless_it_catches_up(step: int,
     for second in range(8):
         cluster.change("c", applies=True, unapplied=38 + step * second)
         cluster.run(1)
-    assert cluster.story == [(cause, "c", False)]
+    assert cluster.story == [(cause, "c", step < 0)]
