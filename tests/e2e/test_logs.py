@@ -30,7 +30,7 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
     incident = json.loads(done.stdout)  # no two stops are 30 s apart
     assert done.returncode == 0
     stops = [fault for fault in incident["faults"] if fault["cause"] == "stopped"]
-    assert (stops[0]["node_id"], stops[0]["since"][:21]) == ("cp2", "2026-12-25T19:32:25.1")
+    assert (stops[0]["node_id"], stops[0]["since"][:21]) == ("cp2", "2026-12-25T18:32:25.1")
     assert {stop["node_id"] for stop in stops} == {"cp1", "cp2", "cp3"}
     assert " for 12.2 to " in incident["summary"]
     assert done.stderr.count("log lines from 3 files") == 1
