@@ -426,7 +426,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     @property
     def is_countdown(self) -> bool:
         """Whether the title says how much time is left. A duration beside that would only confuse."""
-        return self.cause == "certificate"
+        return self.cause in ("certificate", "certificates_expired")
 
     @property
     def has_failed_writes(self) -> bool:

@@ -251,7 +251,6 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     syncs, sync_ms:  how often it synced its log to the disk, and how long that took on average
     sent_bytes:      Raft messages to its peers, without what only keeps the links open
     links:           at most so many links to peers worked during the whole time since `links_since_ns`
-    linked_ns:       when its process was last seen with links to all peers
     size_bytes:      the size of the database file, which cannot grow beyond `quota_bytes`
     used_bytes:      the part of it that has data. New data fills the rest first
     round_trips_ms:  by name, to the peers that responded, if it published a new value
@@ -280,7 +279,6 @@ class Measurement(Struct, frozen=True, gc=False, omit_defaults=True):
     sent_bytes: int = 0
     links: int | None = None
     links_since_ns: int | None = None
-    linked_ns: int | None = None
     size_bytes: int | None = None
     used_bytes: int | None = None
     quota_bytes: int | None = None

@@ -475,7 +475,7 @@ async def snapshot_restore(lab: Lab) -> None:
 # Certificates
 
 
-@fault(Expected(("certificate",), level="critical"))
+@fault(Expected(("certificates_expired",), side_effects=("certificate",), level="critical", incidents=2))
 async def certificates_expire(lab: Lab) -> None:
     lab.has_tls = True
     lab.certificates_expire = expires = datetime.now(UTC).replace(microsecond=0) + timedelta(seconds=CALM_S + 15)

@@ -80,7 +80,7 @@ def _wrong_alerts(truth: Truth, expected: Expected, history: History, grace_s: i
     may_be_critical = "critical" in (due, expected.level) or bool(_outages(truth, _CRITICAL_S))
     for news in history.sent():
         # A certificate is known to expire before it does.
-        is_early = news.at < truth.marks[0].at and "certificate" not in expected.causes
+        is_early = news.at < truth.marks[0].at and "certificate" not in (*expected.causes, *expected.side_effects)
         if due == "none" or (due == "no_data" and news.is_about_cluster) or is_early or news.at > until:
             yield f"false alert at {news.at:.0f} s"
         elif news.level == "critical" and not may_be_critical:

@@ -16,14 +16,10 @@ from tests.tools.lab.table import course, result_of
 RUNS: Final = sorted({*FAULTS, *(path.name.removesuffix(SUFFIX) for path in RECORDINGS.glob(f"*{SUFFIX}"))})
 """One of each fault, and other runs of them that once showed a mistake."""
 KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
-    # The monitor keeps its connections, and the expiry itself is not sent as worse news.
-    "certificates-expire": ["no final incident has the outage of 40.2 s", "no alert"],
-    # The other members still accept clients.
-    "connections-leak": ["false critical alert at 4 s"],
+    # Only new clients cannot write, and the monitor keeps its connections.
+    "certificates-expire": ["no final incident has the outage of 40.2 s"],
     # The alert is critical. The judge reads the health only at ticks, when the last status is 10 s old.
     "late-timers-without-quorum": ["never critical"],
-    # After the repair, the late monitor has timed too few writes to know their usual pause.
-    "patroni-slow-disks": ["late: writes are idle (2 s)"],
     # etcd publishes round trips so late that the alert follows the repair.
     "one-slow-link": ["no alert", "false alert at 118 s"],
     # The member still applies writes, but no client gets a response in time.
@@ -32,6 +28,8 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
 }
 """What the product still gets wrong. Delete an entry when it is repaired."""
 SLOW_MISTAKES: Final = {
+    # Its polls mostly find one write in flight per member, as they can in a healthy cluster.
+    "packet-loss": ["member and cause are not named", "no final incident has the fault"],
     # The member applies a few writes whose clients have given up, and no poll sees the stall before these.
     "too-many-requests-on-a-busy-machine": ["an outage of 23.2 s is called 0.0 to 12.3 s", "no alert"],
 }

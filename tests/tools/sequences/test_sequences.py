@@ -15,15 +15,6 @@ from tests.tools.sequences.recording import RECORDINGS, read_recording
 from tests.tools.truth.sequence import SequenceRun
 
 KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
-    # Packet loss shows only for a moment, in which the member has no leader.
-    "etcd-6": ["wrong cause: loss of n2 (127 to 158 s) is called partitioned"],
-    # The noise of cloud disks is taken for a slow network.
-    "etcd-7": [
-        "invented fault of the cluster: cluster probably slow_replication (47 to 49 s)",
-        "invented fault of the cluster: cluster probably slow_replication (235 to 241 s)",
-    ],
-    # A long election is not proved to be an outage.
-    "go-leader-killed": ["long outage without a critical alert: outage of 21.6 s (30 to 52 s)"],
     # A partition is missed beside another fault.
     "seed 1": ["missed: partition of node1 (51 to 64 s)"],
 }
@@ -43,7 +34,7 @@ def test_history_of_a_recorded_sequence_is_true(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1, 2, 3, 4, 9, 37])
+@pytest.mark.parametrize("seed", [1, 2, 3, 4, 9, 19, 37])
 def test_history_of_a_simulated_sequence_is_true(seed: int) -> None:
     truth, history = SequenceRun(seed).play()
     assert mistakes(judge(truth, history)) == KNOWN_MISTAKES.get(f"seed {seed}", []), history.text(truth.lines())

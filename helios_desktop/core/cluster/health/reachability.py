@@ -9,6 +9,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health.evidence import Evidence, PeerContact
+from helios_desktop.core.cluster.health.lateness import has_slept
 from helios_desktop.core.cluster.health.leader import Leadership, is_reported_stopped
 from helios_desktop.core.cluster.health.role_spans import member_since_ns
 from helios_desktop.core.cluster.state import ObserverState
@@ -60,13 +61,37 @@ def _limit_begin(member: MemberHealth, evidence: Evidence) -> MemberHealth:
     """Date a loss at most one report before the member last counted as reachable, however old its own last message."""
     if member.since_ns is None:
         return member
+    earliest_ns = _reachable_until_ns(member.id, evidence) - evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
+    return replace(member, since_ns=max(member.since_ns, earliest_ns))
+
+
+def _reachable_until_ns(node: str, evidence: Evidence) -> int:
+    """Return when the member last counted as reachable; 0 if it never did."""
     until_ns = evidence.now_ns
-    for span in reversed(evidence.state.role_spans.get(member.id, ())):
+    for span in reversed(evidence.state.role_spans.get(node, ())):
         if span.reachability is Reachability.REACHABLE:
-            earliest_ns = until_ns - evidence.paced(_PEERS_REPORT_NS + _CONTACT_AGE_NS)
-            return replace(member, since_ns=max(member.since_ns, earliest_ns))
+            return until_ns
         until_ns = span.since_ns
-    return member
+    return 0
+
+
+def refusing_majority(evidence: Evidence) -> list[str]:
+    """Return the voters that refuse connections, sorted, if the others neither report nor could form a quorum."""
+    refusing = {
+        node: observer.traffic.last_ns or 0
+        for node, observer in evidence.observers.items()
+        if node in evidence.voters and observer.capabilities.is_own_process and observer.is_refused
+    }
+    if refusing.keys() == evidence.voters:
+        return sorted(refusing)
+    gone = [
+        node
+        for node, last_ns in refusing.items()
+        # If its peers still reached it afterwards, it refuses only the monitor.
+        if 0 < _reachable_until_ns(node, evidence) <= last_ns + evidence.paced(_PEERS_REPORT_NS)
+        and not has_slept(evidence.state, evidence.observers[node].connection.since_ns or 0)
+    ]
+    return sorted(gone) if not evidence.valid and evidence.lacks_quorum_without(len(gone)) else []
 
 
 def _keep_lost(member: MemberHealth, evidence: Evidence) -> MemberHealth:
@@ -105,11 +130,10 @@ def _assess(node: str, evidence: Evidence, leadership: Leadership) -> MemberHeal
     contact = None if witness is None else evidence.contacts(witness).get(node)
     role = _own_role(valid)
     if valid is not None and _is_isolated(node, valid, contact, evidence, leadership):
-        since_ns = valid.report.role.at_ns if valid.report.role else None
-        if contact is not None and contact.is_lost:
-            since_ns = min(since_ns or evidence.now_ns, contact.observation.received_ns - contact.silent_ns)
         text = "has no leader although the others have one"
-        return _member(node, Reachability.PARTITIONED, text, own, role, since_ns)
+        return _member(node, Reachability.PARTITIONED, text, own, role, _isolated_since_ns(valid, contact, evidence))
+    if not leadership.exists and _is_still_cut_off(node, evidence):
+        return _member(node, Reachability.PARTITIONED, "is running, but is still cut off", own, role)
     if contact is not None and witness is not None:
         if contact.is_lost:
             return _member_without_contact(node, evidence, witness, contact)
@@ -239,6 +263,25 @@ def _is_isolated(
     return is_left_out and reported_ns - role.at_ns >= timeout_ns
 
 
+def _isolated_since_ns(observer: ObserverState, contact: PeerContact | None, evidence: Evidence) -> int:
+    since_ns = observer.report.role.at_ns if observer.report.role else evidence.now_ns
+    if contact is not None and contact.is_lost:
+        since_ns = min(since_ns, contact.observation.received_ns - contact.silent_ns)
+    # While nobody had a leader, its role said nothing about this member.
+    shared = (outage for outage in evidence.state.outages[-1:] if outage.is_leaderless and outage.is_proved)
+    return max([since_ns, *(outage.lasted_ns - _PEERS_REPORT_NS for outage in shared)])
+
+
+def _is_still_cut_off(node: str, evidence: Evidence) -> bool:
+    """Return whether a partitioned member's own reports show that this lasts. Without a leader, no others can."""
+    before = evidence.state.health.members.get(node)
+    if before is None or before.reachability is not Reachability.PARTITIONED or not evidence.has_no_leader(node):
+        return False
+    if evidence.capabilities.reports_measurements:
+        return evidence.is_cut_off(node)
+    return {contact.is_lost for contact in evidence.contacts(node).values()} == {True}
+
+
 def _has_missed_writes(observer: ObserverState, evidence: Evidence) -> bool:
     """Return whether the others have lately committed writes while this member stayed a candidate, and got none.
 
@@ -345,7 +388,7 @@ def _is_probably_stopped(observer: ObserverState, evidence: Evidence, leadership
         return is_replaced and refused_ns <= observer.valid_ns
     if is_replaced and observer.report.has_role(Role.LEADER):
         return True
-    if all(node in evidence.observers and evidence.observers[node].is_refused for node in evidence.voters):
+    if observer.node in (refusing := refusing_majority(evidence)) or len(refusing) == len(evidence.voters):
         return True
     # If no peer reports on it, a process that has ended is by far the most likely cause.
     has_witness = leadership.exists and any(map(evidence.measurements, evidence.observers))

@@ -36,6 +36,7 @@ _BLOCKED_NS: Final = 2 * NS
 _STOPPED_NS: Final = 3 * NS  # our choice, fitted to runs with faults on etcd 3.5 and 3.6
 _MAX_GAP_NS: Final = 30 * NS
 """A cluster with longer gaps between writes is idle in the gaps. Our choice of a round number."""
+_MIN_IDLE_NS: Final = 5 * NS  # our choice: a shorter pause is not worth a mention, even if the usual one is unknown
 _BUSY_GAP_NS: Final = 8 * NS // 5  # our choice: a write in every status, even if a status is late
 _SUSPICIOUS_NS: Final = 600 * NS
 """For this long after regular writes end, "idle" needs proof that nothing waits. Our choice of a round number."""
@@ -186,7 +187,9 @@ def waiting_s(evidence: Evidence, nodes: Sequence[str]) -> float:
         for at_once in zip(*(member_counts for member_counts in counts if len(member_counts) == 3), strict=True)
     ]
     per_s = max((_applied_per_s(_statuses(evidence, node)) for node in nodes), default=0)
-    return fmean(totals) / per_s if totals and min(totals) >= _MIN_WAITING and per_s else 0
+    # A periodic client can be in step with the polls, so that each of them finds its write in flight.
+    do_wait = totals and min(totals) >= _MIN_WAITING and median_low(totals) > len(nodes)
+    return fmean(totals) / per_s if do_wait and per_s else 0
 
 
 def slow_wait_s(evidence: Evidence) -> float:
@@ -231,6 +234,8 @@ def _why_blocked(evidence: Evidence, node: str) -> str:
         can_wait = observer.capabilities.pushes_changes or observer.capabilities.status_period_ns <= blocked_ns
         since_ns = 0 if observer.report.role is None or not can_wait else observer.report.role.at_ns
         return "has no leader" if evidence.now_ns - since_ns >= blocked_ns else ""
+    if _votes_in_vain(evidence, statuses):
+        return "has no leader"
     if _is_stuck_leader(evidence, node):
         return "commits nothing, although writes are pending"
     standing = _standing(statuses, "applied_index")
@@ -243,6 +248,15 @@ def _why_blocked(evidence: Evidence, node: str) -> str:
     leader = standing[0].leader or ""
     contact = evidence.contacts(node).get(leader)
     return "gets nothing from its leader" if (contact and contact.is_lost) or evidence.has_no_leader(leader) else ""
+
+
+def _votes_in_vain(evidence: Evidence, statuses: Sequence[MemberStatus]) -> bool:
+    """Return whether a follower that names no leader has followed a candidate into two terms, without a commit."""
+    last = _standing(statuses[-3:], "commit_index")
+    if len({status.term for status in last if status.role is Role.FOLLOWER and status.leader is None}) < 3:
+        return False
+    others = filter(None, map(evidence.status, evidence.valid))
+    return any(other.role is Role.CANDIDATE and (other.term or 0) >= (last[0].term or 0) for other in others)
 
 
 def _is_stuck_leader(evidence: Evidence, node: str) -> bool:
@@ -305,7 +319,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     usual_ns = max((gap_ns for gap_ns in gaps_ns if gap_ns <= _MAX_GAP_NS and len(gaps_ns) > 2), default=0)
     if any(_has_waiting(evidence, node) for node in active):
         return unknown
-    if quiet_ns <= min(3 * usual_ns, _MAX_GAP_NS):
+    if quiet_ns <= min(max(3 * usual_ns, evidence.paced(_MIN_IDLE_NS)), _MAX_GAP_NS):
         return WriteVerdict(Writes.WORKING, "Writes work.", blocked)
     is_unmeasured = evidence.capabilities.reports_measurements and not any(map(evidence.measurements, active))
     if is_unmeasured and len(history.rises) == _KEPT_RISES and usual_ns and quiet_ns <= _SUSPICIOUS_NS:
@@ -455,6 +469,7 @@ def update_outages(
         outage = _begin_outage(evidence, is_leaderless=is_leaderless)
     else:
         return outages
+    outage = replace(outage, is_leaderless=outage.is_leaderless or is_leaderless)
     if is_down:
         statuses = filter(None, map(evidence.status, verdict.blocked or evidence.valid))
         lasted_ns = max(outage.lasted_ns, min((status.after_ns for status in statuses), default=0))
@@ -468,7 +483,7 @@ def update_outages(
             outage = replace(outage, is_unapplied=True)
     elif not _is_crawling(outage, evidence):
         outage = _end_outage(outage, evidence, leadership, verdict)
-    return (*outages[1 - MAX_SPANS :], replace(outage, is_leaderless=outage.is_leaderless or is_leaderless))
+    return (*outages[1 - MAX_SPANS :], outage)
 
 
 def _after_blindness(evidence: Evidence) -> tuple[Outage, ...]:
@@ -573,8 +588,7 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
         lasted_ns = max(outage.lasted_ns, rise.after_ns if is_first else 0)
         return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)
     can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked
-    has_leader_again = can_lead and (outage.is_leaderless or outage.lasted_ns == evidence.now_ns)
-    if verdict.writes is Writes.IDLE or (has_leader_again and not was_busy):
+    if verdict.writes is Writes.IDLE or (can_lead and outage.is_leaderless and not was_busy):
         return replace(outage, ended_ns=evidence.now_ns)
     return outage
 

@@ -251,9 +251,6 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
             interval = LinkBytes(since_ns, _before(at_ns, scrape.took_ms), scrape.count(metrics.LINK_HEARTBEATS))
             memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
-    linked_ns = report.measurements[-1].linked_ns if report.measurements else None
-    if links is not None and links >= sum(member.is_started for member in memory.listed.members) - 1:
-        linked_ns = at_ns
     syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
     round_trips = metrics.round_trips_ms(scrape)
     names = {hexadecimal(peer): name for peer, name in memory.listed.names().items()} if round_trips else {}
@@ -281,7 +278,6 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         sent_bytes=min(raft_bytes(scrape, version), MAX_INT64),
         links=links,
         links_since_ns=links_since_ns,
-        linked_ns=linked_ns,
         size_bytes=scrape.count(metrics.SIZE) or None,
         used_bytes=scrape.count(metrics.USED) or None,
         quota_bytes=scrape.count(metrics.QUOTA) or None,

@@ -4,6 +4,7 @@ import pytest
 
 from helios_desktop.core.model.health import Health, Reachability
 from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.core.cluster.scene import NS, START_S, STOPPED, THREE, Scene, latency, peer, types
 
@@ -119,3 +120,33 @@ def test_member_is_reachable_again_only_when_the_leader_hears_it() -> None:
     report(scene)
     lost, back = (event for event in scene.events if event.type.startswith("node_"))
     assert (lost.node, back.type, back.node) == ("node3", "node_reachable", "node3")
+
+
+@pytest.mark.parametrize(("do_peers_reach_them", "level"), [(False, Health.CRITICAL), (True, Health.UNKNOWN)])
+def test_refusing_majority_is_critical_unless_it_refuses_only_the_monitor(
+    do_peers_reach_them: bool, level: Health
+) -> None:
+    cluster = PolledCluster()
+    for name in "bc":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+    if do_peers_reach_them:
+        cluster.change("bc", responds=True)
+        cluster.epochs.update({"b:1": 0, "c:1": 0})  # they are not polled
+        cluster.run(20)
+    cluster.connect("a", Phase.BACKOFF, Cause.TIMEOUT)
+    cluster.run(6)
+    assert cluster.state.health.level is level
+
+
+def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
+    cluster = PolledCluster(5, calm_s=20)
+    cluster.change("b", cut="acde", leader="", syncs=0, commits=False)
+    cluster.run(12)
+    for name in "cde":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED)
+    cluster.change("a", leader="", syncs=0, commits=False)
+    cluster.run(20)
+    assert cluster.state.health.members["b"].label == "Partitioned"
+    cluster.change("b", cut="")
+    cluster.run(16)
+    assert not cluster.state.health.members["b"].is_lost

@@ -1,6 +1,7 @@
 """A member misses links to peers that run and take part. A cut and heavy packet loss look the same.
 
-Links to a member that has come back get two minutes. A member is named only if the counts of all members single it out.
+Links to a member that has come back get two minutes. A member is named only if the counts of all members single it out,
+and no other fault can have distorted them.
 """
 
 from collections.abc import Iterator, Mapping
@@ -9,15 +10,16 @@ from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import measured_members, streak
+from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Graph, Rule, Step, is_measured
-from helios_desktop.core.model.health import Finding
+from helios_desktop.core.model.health import Finding, Writes
 from helios_desktop.core.model.incident import CALM_NS
 from helios_desktop.core.model.report import MemberReport
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
 _FIRST_LINK_NS: Final = 6 * NS
-"""After a member is back, its links can take this long even if all were counted: the count is only an upper limit."""
+"""After a member has started, its links can take this long."""
 _RECONNECT_NS: Final = 120 * NS
 """Peers keep their old connections to a member until TCP sends again. Linux waits at most this long (`TCP_RTO_MAX`)."""
 _COUNTS: Final = 2
@@ -40,9 +42,12 @@ def _find(facts: Facts) -> Iterator[Finding]:
 
 def _ends(facts: Facts, missing: Mapping[str, int], peers: int) -> tuple[str, ...]:
     """Return the member that all missing links have in common, or both ends of a cut. A count names no peer."""
-    named = [node for node, count in missing.items() if count > 1 or facts.recent(node, "broken_link", CALM_NS)]
-    if named:
-        return tuple(named)
+    if named := tuple(node for node in missing if facts.recent(node, "broken_link", CALM_NS)):
+        return named
+    if facts.leadership.leader is None or _disturbed(facts):
+        return ()
+    if several := tuple(node for node, count in missing.items() if count > 1):
+        return several
     if len(missing) == peers > 2:
         return tuple(node for node, member in facts.state.members.items() if member.is_started and node not in missing)
     # A cut does not come and go, and a follower that is cut from its leader is partitioned.
@@ -51,7 +56,18 @@ def _ends(facts: Facts, missing: Mapping[str, int], peers: int) -> tuple[str, ..
         for node in facts.members
         for before, after in pairwise(facts.evidence.measurements(node))
     )
-    return tuple(missing) if len(missing) == 2 and not has_returned and facts.leadership.leader not in missing else ()
+    is_calm = not has_returned and facts.writes.writes not in (Writes.SLOW, Writes.STOPPED)
+    return tuple(missing) if len(missing) == 2 and is_calm and facts.leadership.leader not in missing else ()
+
+
+def _disturbed(facts: Facts) -> set[str]:
+    """Return the members that were lately lost, or seemed to lose packets.
+
+    A full count does not show that their links are back: the delayed heartbeats of one link make up for another.
+    """
+    recent = (span for span in facts.state.recent_findings if span.last_ns > facts.now_ns - _RECONNECT_NS)
+    found = {span.node for span in recent if span.is_lost or span.cause == "packet_loss"}
+    return found | {node for node in facts.members if dropouts_ns(facts, node)}
 
 
 def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
@@ -60,8 +76,6 @@ def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
     if not evidence.missing_links(node) or last.links_since_ns is None or len(report.measurements) < _COUNTS:
         return 0
     settled_ns = last.links_since_ns - _FIRST_LINK_NS
-    back_ns = min(settled_ns, max(facts.now_ns - _RECONNECT_NS, last.linked_ns or 0))
-    recent = (span for span in facts.state.recent_findings if span.last_ns > back_ns)
     present = {
         member
         for member, observer in evidence.valid.items()
@@ -69,7 +83,7 @@ def _unexplained(facts: Facts, node: str, report: MemberReport) -> int:
         and observer.report.reported_ns > report.measurements[-2].at_ns
         and (observer.report.started_ns is None or observer.report.started_ns.value <= settled_ns)
         and not (facts.members[member].is_lost or (facts.leadership.exists and evidence.has_no_leader(member)))
-    } - {span.node for span in recent if span.is_lost or span.cause == "packet_loss"}
+    } - _disturbed(facts)
     return evidence.missing_links(node) - (len(facts.members) - len(present)) if node in present else 0
 
 

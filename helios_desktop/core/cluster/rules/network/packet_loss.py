@@ -1,7 +1,7 @@
 """Some messages of a member arrive, but others do not.
 
 Some of the leader's requests keep failing. Or, for 4 s, a follower gets heartbeats but no entries, or a member can send
-nothing: then mostly large packets are dropped (MTU).
+nothing: then mostly large packets are dropped (MTU). Or one follower loses its leader for a moment, twice in 20 s.
 """
 
 from collections.abc import Iterator
@@ -10,6 +10,7 @@ from helios_desktop.core.cluster.health.round_trips import LASTS_NS, failed_shar
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.metrics import blocked_sending, covers, measured_members, start_ns, streak
 from helios_desktop.core.cluster.rules.network.blame import blame
+from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import DELAYS, ON_HOST, Rule, Step, has_round_trips, takes_part
 from helios_desktop.core.model.formatting import with_unit
 from helios_desktop.core.model.health import Finding
@@ -20,6 +21,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if (leader := facts.leadership.leader) is not None:
         yield from _failing_requests(facts, leader)
         yield from _missing_entries(facts, leader)
+        yield from _repeated_dropouts(facts, leader)
     for node, report in measured_members(facts):
         if covers(facts, blocked := blocked_sending(facts, node, report)):
             text = f"{node} gets the messages of its peers, but its own do not arrive."
@@ -63,6 +65,22 @@ def _missing_entries(facts: Facts, leader: str) -> Iterator[Finding]:
             text = f"{node} responds to {leader}, but gets none of its entries."
             bad[node] = Finding(text=text, evidence=report.measured, since_ns=start_ns(synced), is_probable=True)
     return blame(facts, "packet_loss", bad, is_good)
+
+
+def _repeated_dropouts(facts: Facts, leader: str) -> Iterator[Finding]:
+    found = {node: dropouts_ns(facts, node) for node in facts.evidence.valid if node != leader}
+    if not any(takes_part(facts, node) and not times_ns for node, times_ns in found.items()):
+        return  # the leader itself may stall
+    for node, times_ns in found.items():
+        if len(times_ns) > 1:
+            yield Finding(
+                nodes=(node,),
+                text=f"{node} keeps losing contact with {leader} for a moment.",
+                evidence=facts.evidence.valid[node].report.last_report,
+                since_ns=times_ns[0],
+                is_probable=True,
+                lingers_ns=facts.now_ns - times_ns[-1],
+            )
 
 
 def _has_traffic(facts: Facts, node: str) -> bool:

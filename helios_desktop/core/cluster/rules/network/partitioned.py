@@ -1,18 +1,20 @@
-"""The process of a member runs, but is cut off from the others."""
+"""The process of a member runs, but is cut off from the others. After signs of packet loss, this is only probable."""
 
 from collections.abc import Iterator
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import in_hindsight, loss, lost_members
+from helios_desktop.core.cluster.rules.network.dropouts import dropouts_ns
 from helios_desktop.core.cluster.rules.rule import ON_HOST, SILENCE, Rule, Step
 from helios_desktop.core.model.health import Finding, Reachability
+from helios_desktop.core.model.incident import CALM_NS
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for member in lost_members(facts, Reachability.PARTITIONED):
-        yield loss(
-            member, f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
-        )
+        text = f"{member.id} is running, but not taking part." if member.reason is None else member.reason.text
+        is_lossy = dropouts_ns(facts, member.id) or facts.recent(member.id, "packet_loss", CALM_NS)
+        yield loss(member, text, is_probable=bool(is_lossy))
     yield from in_hindsight(facts, "partitioned")
 
 

@@ -1,4 +1,7 @@
-"""A member is within 150 of its limit of open files, where etcd stops accepting clients. From 80 % on, it is a note."""
+"""A member is within 150 of its limit of open files, where etcd stops accepting clients. From 80 % on, it is a note.
+
+The alert is critical if no member is known to accept clients.
+"""
 
 from collections.abc import Iterator
 from typing import Final
@@ -38,6 +41,7 @@ def _percent(report: MemberReport) -> float | None:
 
 
 def _find(facts: Facts) -> Iterator[Finding]:
+    are_all_full = all(report.measurements[-1].is_at_file_limit for _node, report in measured_members(facts))
     for node, report in measured_members(facts):
         latest, percent = report.measurements[-1], _percent(report) or 0
         text = limit_text(node, latest)
@@ -51,7 +55,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
                 detail="new clients have to wait" if text else _counts(latest),
                 value=latest.open_files,
                 # The clients that are connected go on, but none of them can be restarted.
-                severity=Severity.CRITICAL if text else None,
+                severity=Severity.CRITICAL if are_all_full else None,
             )
 
 

@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Final
 
+from helios_desktop.core.cluster.health.reachability import refusing_majority
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import (
     JUST_NOW_NS,
@@ -22,17 +23,16 @@ from helios_desktop.core.model.observation import RECEIVING, Phase
 
 def _find(facts: Facts) -> Iterator[Finding]:
     observers = facts.evidence.observers
-    voters = [observers.get(node) for node in facts.evidence.voters]
-    if voters and all(
-        observer is not None and observer.capabilities.is_own_process and observer.is_refused for observer in voters
-    ):
+    if refusing := refusing_majority(facts.evidence):
+        voters = len(facts.evidence.voters)
+        text = f"{'All' if len(refusing) == voters else f'{len(refusing)} of {voters}'} members refuse connections."
         yield Finding(
-            nodes=tuple(sorted(facts.evidence.voters)),
-            text="All members refuse connections. A firewall that rejects them would look the same.",
+            nodes=tuple(refusing),
+            text=f"{text} A firewall that rejects them would look the same.",
             level=Health.CRITICAL,
-            since_ns=max(observer.report.reported_ns for observer in voters if observer is not None) or None,
+            since_ns=max(observers[node].report.reported_ns for node in refusing) or None,
             is_probable=True,
-            clues=(Clue(kind="stopped", text="All members refuse connections."),),  # a restart can end the doubt
+            clues=(Clue(kind="stopped", text=text),),  # a restart can end the doubt
         )
         return
     for member in lost_members(facts):

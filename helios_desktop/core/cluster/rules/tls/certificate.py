@@ -7,7 +7,7 @@ from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
-from helios_desktop.core.model.health import Finding, Health
+from helios_desktop.core.model.health import Finding
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 
 EXPIRES_DAYS: Final = 30  # our choice: time to plan a renewal
@@ -21,9 +21,6 @@ def _find(facts: Facts) -> Iterator[Finding]:
         for node, observer in facts.evidence.observers.items()
         if node in facts.members and observer.report.certificate is not None
     }
-    # Then no new client can connect, although those that are connected can go on.
-    have_all_expired = all(reported.value.expires_s * NS < facts.now_ns for reported in known.values())
-    is_critical = have_all_expired and known.keys() >= facts.evidence.voters
     # The first one gives the sentence and the severity.
     for node, certificate in sorted(known.items(), key=lambda item: (item[1].value.expires_s, item[0])):
         expires_ns = certificate.value.expires_s * NS
@@ -33,7 +30,6 @@ def _find(facts: Facts) -> Iterator[Finding]:
             yield Finding(
                 nodes=(node,),
                 text=f"The certificate of {node} is valid until {format_timestamp(expires_ns)[:10]}.",
-                level=Health.CRITICAL if is_critical else Health.DEGRADED,
                 evidence=certificate.observation,
                 since_ns=certificate.at_ns,
                 detail="expired" if days < 0 else f"{remaining} left",

@@ -72,11 +72,13 @@ def test_old_connections_get_two_minutes_and_blame_no_member() -> None:
     assert cluster.found == [("broken_link", "")]
 
 
-def test_link_that_fails_after_all_had_worked_again_is_a_broken_link() -> None:
+def test_full_count_of_links_does_not_shorten_the_two_minutes() -> None:
     cluster = after_power_loss("")
     cluster.run(16)
     cluster.change("b", stale="c")
     cluster.run(30)
+    assert cluster.found == []
+    cluster.run(80)
     assert cluster.found == [("broken_link", "")]
 
 

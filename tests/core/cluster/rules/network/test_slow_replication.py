@@ -35,7 +35,8 @@ def test_average_that_begins_at_zero_does_not_make_distant_members_a_slow_link()
 @pytest.mark.parametrize(("calm_s", "is_over"), [(16, False), (0, True)])
 def test_first_round_trips_excuse_waiting_writes_only_if_these_were_never_faster(calm_s: int, is_over: bool) -> None:
     cluster = PolledCluster(calm_s=calm_s)
-    cluster.change("abc", pending=1)
+    cluster.load.per_second = 10
+    cluster.change("abc", pending=2)
     cluster.run(10)
     cluster.change("abc", round_trip_ms=300)
     cluster.run(52)

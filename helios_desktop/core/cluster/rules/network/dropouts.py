@@ -1,0 +1,26 @@
+"""Followers that lose their leader for a moment. A cut does not come and go like this, but packet loss does."""
+
+from itertools import pairwise
+from typing import Final
+
+from helios_desktop.core.cluster.rules.facts import Facts
+from helios_desktop.core.model.report import Role
+from helios_desktop.core.model.timestamps import NS
+
+DROPOUTS_NS: Final = 20 * NS
+"""Our choice: with a quarter of its packets lost, a member of etcd dropped out about every 5 s."""
+_MAX_SPANS: Final = 40  # two changes per second
+
+
+def dropouts_ns(facts: Facts, node: str) -> list[int]:
+    """Return when the member lately began to miss the present leader, and soon followed it again; oldest first."""
+    if facts.leadership.leader is None:
+        return []
+    since_ns = max(facts.now_ns - DROPOUTS_NS, facts.state.leaderships[-1].since_ns)
+    spans = facts.state.role_spans.get(node, ())[-_MAX_SPANS:]
+    return [
+        span.since_ns
+        for (before, span), (_same, after) in pairwise(pairwise(spans))
+        if (before.role, span.role, after.role) == (Role.FOLLOWER, Role.CANDIDATE, Role.FOLLOWER)
+        and span.since_ns > since_ns
+    ]
