@@ -181,3 +181,11 @@ async def test_export_has_each_field_of_each_message(
     summaries = {row["type"]: plain(row["summary"]) for row in rows}
     assert summaries.keys() >= EXAMPLES.keys()
     assert summaries["state_change"] == "Follower → Leader, term 6"
+
+
+async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, host: WindowHost, until: Until) -> None:
+    window = host.window
+    window.commands["cluster.disconnect"].trigger()
+    await until(lambda: not guide.sockets)
+    window.commands["cluster.reconnect"].trigger()
+    await until(lambda: len(guide.sockets) == 1)

@@ -135,6 +135,9 @@ class RealGateway:
             self._ticking.cancel()
             with suppress(asyncio.CancelledError):
                 await self._ticking
+        # A dropped client reconnects, and asyncio leaks a socket that it accepts while the server closes.
+        for site in runner.sites:
+            await site.stop()
         sockets = tuple(self.sockets)
         self.drop()
         await runner.cleanup()

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import pytest
 import trustme
+from cryptography.hazmat.primitives import serialization
 
 from helios_desktop.core.config.cluster_config import check_tls_files
 from helios_desktop.core.sources.net.address import Address
@@ -83,3 +84,13 @@ def test_pipe_can_be_used_for_several_protocols() -> None:
     with os.fdopen(reading, "rb"):
         tls = Tls(f"/dev/fd/{reading}")
         assert len(tls.context().get_ca_certs()) == len(tls.context(HTTP_2).get_ca_certs()) == 1
+
+
+def test_encrypted_key_is_refused_without_asking_at_the_terminal(tmp_path: Path) -> None:
+    issued, certificate, key = trustme.CA().issue_cert("client"), tmp_path / "client.pem", tmp_path / "client.key"
+    certificate.write_bytes(issued.cert_chain_pems[0].bytes())
+    private = serialization.load_pem_private_key(issued.private_key_pem.bytes(), None)
+    encryption = serialization.BestAvailableEncryption(b"passphrase")
+    key.write_bytes(private.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
+    with pytest.raises(TrustError, match=r"client\.key is encrypted"):
+        Tls(cert_file=str(certificate), key_file=str(key)).context()

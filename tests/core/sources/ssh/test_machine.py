@@ -16,6 +16,7 @@ from helios_desktop.core.sources.net.endpoint import Ask, Endpoint, Question
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.ssh import machine as machine_module
 from helios_desktop.core.sources.ssh.machine import SshMachine, SshMachines
+from helios_desktop.core.sources.ssh.questions import Secret
 from tests.core.sources.ssh.nodes import PASSWORD, Laptop, User, processes, until
 
 pytestmark = pytest.mark.real_server
@@ -243,3 +244,12 @@ async def test_kill_leaves_nothing_on_either_side_and_no_failed_login(laptop: La
     await program.wait()
     await until(lambda: not any(remains()))
     assert nodes[1].log("Failed") == []
+
+
+async def test_passwords_are_forgotten_after_the_last_user(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(machine_module, "_KEEP_SECRETS_S", 0)
+    endpoint = Endpoint(parse_address("ssh://Prod"), Credentials())
+    machines = SshMachines.acquire(endpoint, "user")
+    machines.questions.known[Secret("sudo")] = PASSWORD
+    await machines.release("user")
+    await until(lambda: not machines.questions.known)
