@@ -3,7 +3,7 @@
 A condition is an incident of the cluster, or a problem of the monitor itself.
 """
 
-from collections.abc import Container, Iterable, Iterator, Mapping
+from collections.abc import Collection, Container, Iterable, Iterator, Mapping
 from types import MappingProxyType
 from typing import Final
 
@@ -11,7 +11,7 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
-from helios_desktop.core.alerts.urgency import find_urgency
+from helios_desktop.core.alerts.urgency import find_urgency, may_continue
 from helios_desktop.core.cluster.health.lateness import news_since_ns
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
@@ -65,12 +65,12 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
 
 
-def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState) -> bool:
+def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState, troubles: Collection[str] = ()) -> bool:
     """Return whether the state speaks against an alert whose condition is absent, and whose end was not observed.
 
     After a restart, the same trouble can be an incident with another subject, or may not be visible yet.
 
-    nodes: the members that the alert has named
+    nodes, troubles: what the alert has named
     """
     kind, subject = key
     if kind == "not_recording":
@@ -80,7 +80,7 @@ def seems_over(key: AlertKey, nodes: Iterable[str], state: ClusterState) -> bool
             return is_reporting(state.observers[subject])
         return any(map(is_reporting, state.observers.values()))
     health = state.health
-    lasting = [incident for incident in state.open_incidents if incident.severity > Severity.NOTICE]
+    lasting = [incident for incident in state.open_incidents if may_continue(incident, troubles)]
     if health.level in {Health.UNKNOWN, Health.CRITICAL} or any(incident.subject == subject for incident in lasting):
         return False
     return not any(_is_out(state, node) for node in nodes)
@@ -189,7 +189,8 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
 
     An alert neither begins nor ends while its condition is unknown.
     """
-    conditions = {condition.key: condition for condition in found.conditions}
+    # With late timers, one check can see an incident end and the next one begin. That one waits for the next check.
+    conditions = {condition.key: condition for condition in found.conditions if condition.key not in found.ended}
     active: dict[AlertKey, Alert] = {}
     cleared: dict[AlertKey, int] = {}
     pending: dict[AlertKey, int] = {}

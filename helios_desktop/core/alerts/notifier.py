@@ -165,7 +165,8 @@ class Notifier:
         self, key: str, entry: SentAlert, state: ClusterState, alerts: Alerts, changed: Collection[Alert]
     ) -> SentAlert:
         """Return an entry without an active alert: resolved if there is evidence for that, otherwise unchanged."""
-        is_over = entry.key not in alerts.pending and seems_over(entry.key, entry.active.nodes, state)
+        is_delayed = entry.kind != "incident" and entry.key in alerts.pending
+        is_over = not is_delayed and seems_over(entry.key, entry.active.nodes, state, entry.active.troubles)
         for alert in reversed(alerts.resolved):
             until_ns = alert.until_ns or 0
             # Times alone prove nothing: the entry can be from a gateway with another clock.

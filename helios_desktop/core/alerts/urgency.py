@@ -1,6 +1,6 @@
 """Decides what in an incident is worth waking somebody up for. `docs/explanation/incidents.md` says it for users."""
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.incidents.faults import FOR_S, covered_ns, runs
@@ -12,6 +12,8 @@ from helios_desktop.core.model.timestamps import NS
 
 SLOW_FOR_S: Final = 60
 """Mere slowness must fill this much of twice that time. Cloud disks stall for seconds on any ordinary day."""
+_FAILING_FOR_S: Final = 15
+"""The same if writes fail, and no other trouble explains that. Our choice: twice etcd's request timeout of 7 s."""
 _MAX_REPEATS: Final = 2
 """Within an incident, the same trouble is announced at most this often."""
 _SLOW: Final = "slow"
@@ -33,17 +35,12 @@ class Urgency(NamedTuple):
 
 def find_urgency(incident: Incident, now_ns: int) -> Urgency:
     """Return the urgency of an open incident at the tick of `now_ns`. Old evidence alone wakes nobody up."""
-    troubles: dict[str, list[Span]] = {}
-    for span in incident.spans:
-        if span.severity > Severity.NOTICE and span.cause in RULES:
-            troubles.setdefault(_trouble(span), []).append(span)
-    severity, due, named = Severity.NOTICE, set[str](), set[str]()
+    troubles = _troubles(incident)
+    slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
+    troubles = {name: spans for name, spans in troubles.items() if _is_current(spans, now_ns)}
+    severity, due, named = _slowness(troubles.pop(_SLOW, []), slow_for_s, now_ns)
     for trouble, spans in troubles.items():
-        if all(span.last_ns < now_ns for span in spans):
-            continue
-        if trouble == _SLOW:
-            name, has_lasted = trouble, _is_slow_for_long(spans, now_ns)
-        elif trouble == _NETWORK:  # links fail and recover all the time if packets are lost
+        if trouble == _NETWORK:  # links fail and recover all the time if packets are lost
             name, has_lasted = trouble, _has_lasted(spans)
         else:
             *earlier, last = runs(spans)
@@ -52,12 +49,33 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
             # An earlier blip may have been mentioned beside other trouble, which must not mute this loss.
             name = f"{trouble} {times} again" if earlier else f"{trouble} {times}"
         if has_lasted:
-            is_critical = _has_lasted([span for span in spans if span.severity is Severity.CRITICAL])
-            severity = max(severity, Severity.CRITICAL if is_critical else Severity.WARNING)
-            due.add(name)
-        if has_lasted or trouble != _SLOW:
-            named.add(name)
-    return Urgency(severity, frozenset(due), frozenset(named))
+            severity, due = max(severity, _severity(spans)), due | {name}
+        named |= {name}
+    return Urgency(severity, due, named)
+
+
+def may_continue(incident: Incident, announced: Collection[str]) -> bool:
+    """Return whether an incident can be the trouble that an earlier run has announced. A hiccup continues no loss."""
+    is_hiccup = set(_troubles(incident)) == {_SLOW} and _SLOW not in announced
+    return incident.severity > Severity.NOTICE and not is_hiccup
+
+
+def _slowness(spans: Sequence[Span], for_s: int, now_ns: int) -> Urgency:
+    """Return the urgency of slowness: that of the cluster as a whole, and that of each further member."""
+    if not _is_slow_for(spans, for_s, now_ns):
+        return Urgency(Severity.NOTICE, frozenset(), frozenset())
+    nodes = {span.node for span in spans if span.node and span.last_ns >= now_ns}
+    members = {f"{_SLOW} {node}": [span for span in spans if span.node == node] for node in nodes}
+    due = (name for name, own in members.items() if _is_slow_for(own, SLOW_FOR_S, now_ns))
+    return Urgency(_severity(spans), frozenset({_SLOW, *due}), frozenset({_SLOW, *members}))
+
+
+def _troubles(incident: Incident) -> dict[str, list[Span]]:
+    troubles: dict[str, list[Span]] = {}
+    for span in incident.spans:
+        if span.severity > Severity.NOTICE and span.cause in RULES:
+            troubles.setdefault(_trouble(span), []).append(span)
+    return troubles
 
 
 def _trouble(span: Span) -> str:
@@ -76,12 +94,21 @@ def _trouble(span: Span) -> str:
     return _NETWORK if rule.is_about_network else f"{rule.name if topic == HEALTH else topic} {span.node}"
 
 
+def _is_current(spans: Sequence[Span], now_ns: int) -> bool:
+    return any(span.last_ns >= now_ns for span in spans)
+
+
+def _severity(spans: Sequence[Span]) -> Severity:
+    is_critical = _has_lasted([span for span in spans if span.severity is Severity.CRITICAL])
+    return Severity.CRITICAL if is_critical else Severity.WARNING
+
+
 def _has_lasted(spans: Sequence[Span]) -> bool:
     nodes = {span.node for span in spans}
     return any(sum(span.held_s for span in spans if span.node == node) >= FOR_S for node in nodes)
 
 
-def _is_slow_for_long(spans: Sequence[Span], now_ns: int) -> bool:
-    first_ns = now_ns - 2 * SLOW_FOR_S * NS
+def _is_slow_for(spans: Sequence[Span], for_s: int, now_ns: int) -> bool:
+    first_ns = now_ns - 2 * for_s * NS
     observed = ((max(first_ns, span.last_ns - round(span.held_s * NS)), span.until_ns) for span in spans)
-    return covered_ns(observed) >= SLOW_FOR_S * NS
+    return covered_ns(observed) >= for_s * NS

@@ -17,6 +17,8 @@ NOTICEABLE_S: Final = 3
 """A shorter time is within the uncertainty of the reports."""
 CALM_NS: Final = 30 * NS
 """An incident closes after this time without trouble. A gateway can take that long to report a restart."""
+MAX_SPANS: Final = 200
+"""Each event has a copy of the spans, so endless trouble continues in a new incident."""
 LOST_CLUE: Final = "lost"
 ELECTED_CLUE: Final = "elected"
 KEPT_RUNNING_CLUE: Final = "kept_running"
@@ -296,7 +298,7 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
     # What was observed. It is only ever added to.
     active_ns: int = 0
     """The last tick with an open span or outage."""
-    spans: tuple[Span, ...] = ()
+    spans: Annotated[tuple[Span, ...], Meta(max_length=MAX_SPANS)] = ()
     outages: tuple[Outage, ...] = ()
     """Oldest first. No other incident has the same."""
     unlisted_outages: int = 0
@@ -342,8 +344,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
 
     @property
     def node(self) -> str:
-        """The first of `nodes`; "" for the cluster."""
-        return next(iter(self.nodes), "")
+        """The member of the first fault that has one; "" for the cluster."""
+        return next((fault.node for fault in self.faults if fault.node), "")
 
     def alike(self, fault: Fault) -> list[Fault]:
         """Return the faults with the same cause that last, or are over, as that fault is."""

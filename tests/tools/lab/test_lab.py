@@ -27,7 +27,7 @@ KNOWN_MISTAKES: Final[dict[str, list[str]]] = {
     # etcd publishes round trips so late that the alert follows the repair.
     "one-slow-link": ["no alert", "false alert at 118 s"],
     # The member still applies writes, but no client gets a response in time.
-    "too-many-requests": ["no final incident has the outage of 25.0 s", "no alert"],
+    "too-many-requests": ["no final incident has the outage of 25.0 s"],
     "too-many-requests-on-a-busy-machine": ["no final incident has the outage of 23.2 s"],
 }
 """What the product still gets wrong. Delete an entry when it is repaired."""

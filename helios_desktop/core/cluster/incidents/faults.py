@@ -61,7 +61,11 @@ class _Candidate:
         self.is_essential = is_proved or self.is_lasting or lost_s >= FOR_S
 
     def touches(self, other: "_Candidate", slack_ns: int = JOIN_NS) -> bool:
-        return self.since_ns - slack_ns <= other.until_ns and other.since_ns <= self.until_ns + slack_ns
+        return self.overlap_ns(other) >= -slack_ns
+
+    def overlap_ns(self, other: "_Candidate") -> int:
+        """Return the time that both share, which is negative if there is a pause between them."""
+        return min(self.until_ns, other.until_ns) - max(self.since_ns, other.since_ns)
 
     def explains(self, other: "_Candidate") -> bool:
         return other.rule.name in self.rule.explains and self.node == other.node and self.touches(other)
@@ -81,7 +85,11 @@ def find_faults(spans: Sequence[Span], *, is_exact: bool = False) -> tuple[Fault
         if not _follows_from(effect, accounted if effect.held_s else [*causes, *accounted]):
             counted, accounted = [*counted, effect], [*accounted, effect]
     named = [found for found in counted if not any(other.explains(found) for other in counted)]
-    faults = (_fault(found, [other for other in causes if found.explains(other)], named) for found in named)
+    owners = {
+        symptom: max((found for found in named if found.explains(symptom)), key=symptom.overlap_ns, default=None)
+        for symptom in causes
+    }
+    faults = (_fault(found, [other for other in causes if owners[other] is found], named) for found in named)
     return tuple(sorted(faults, key=lambda fault: (fault.since_ns, fault.node)))
 
 
@@ -114,7 +122,8 @@ def _meaningful(causes: list[_Candidate]) -> list[_Candidate]:
 
 
 def _follows_from(effect: _Candidate, causes: Iterable[_Candidate]) -> bool:
-    near = [(cause.since_ns, cause.until_ns) for cause in causes if cause.touches(effect, _AFTERMATH_NS)]
+    others = (cause for cause in causes if cause.rule is not effect.rule)
+    near = [(cause.since_ns, cause.until_ns) for cause in others if cause.touches(effect, _AFTERMATH_NS)]
     return bool(near) and covered_ns([*near, (effect.since_ns, effect.until_ns)]) - covered_ns(near) <= _AFTERMATH_NS
 
 

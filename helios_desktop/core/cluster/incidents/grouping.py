@@ -22,14 +22,12 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import Finding
-from helios_desktop.core.model.incident import CALM_NS, NOTICEABLE_S, Incident, Span
+from helios_desktop.core.model.incident import CALM_NS, MAX_SPANS, NOTICEABLE_S, Incident, Span
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.timestamps import NS
 
 STANDING_NS: Final = 600 * NS
 """An older incident accepts no further members, so that a member that is down for days does not absorb later faults."""
-MAX_SPANS: Final = 200
-"""Each event has a copy of the spans, so endless trouble continues in a new incident."""
 _MAX_OUTAGES: Final = 100
 
 

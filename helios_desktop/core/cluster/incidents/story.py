@@ -11,7 +11,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.incidents import advice
-from helios_desktop.core.cluster.incidents.title import Part, duration_of, events_of, parts_of, phrase
+from helios_desktop.core.cluster.incidents.title import TOGETHER_NS, Part, duration_of, events_of, parts_of, phrase
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, Step, sentence_words
 from helios_desktop.core.cluster.state import ClusterState
@@ -367,8 +367,8 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
     symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
     kinds = {(clue.kind, clue.node) for clue in incident.clues}
 
-    def order(clue: Clue) -> int:
-        return _GENERAL_CLUES.get(clue.kind, int(clue.cause != incident.cause))
+    def order(clue: Clue) -> tuple[int, int]:
+        return _GENERAL_CLUES.get(clue.kind, int(clue.cause != incident.cause)), clue.at_ns
 
     def is_shown(clue: Clue) -> bool:
         if clue.kind != ELECTED_CLUE and incident.nodes and clue.node not in ("", *incident.nodes):
@@ -389,7 +389,9 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
         at_ns = first.at_ns if first.message is None else first.message.received_ns
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
         if names := sorted({clue.node for clue in others} - {first.node, ""}):
-            more = f"{more} The same applies to {members_text(names)}.".lstrip()
+            is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
+            when = "" if is_together else ", at another time"
+            more = f"{more} The same applies to {members_text(names)}{when}.".lstrip()
         more = "" if any(line.more == more for line in lines) else more
         quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
         line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message, quote)

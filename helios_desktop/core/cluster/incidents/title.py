@@ -11,7 +11,7 @@ from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
 
 _MAX_PARTS: Final = 3
-_TOGETHER_NS: Final = 6 * NS
+TOGETHER_NS: Final = 6 * NS
 """A gateway reports every 5 s, so the order of two faults that are this close is unknown."""
 
 Part = Sequence[Fault]
@@ -57,7 +57,7 @@ def _by_cause(faults: Sequence[Fault]) -> list[Part]:
 def _by_time(faults: Part) -> Iterator[Part]:
     """Yield the faults that began together, oldest first."""
     while faults:
-        together = [fault for fault in faults if fault.since_ns - faults[0].since_ns < _TOGETHER_NS]
+        together = [fault for fault in faults if fault.since_ns - faults[0].since_ns < TOGETHER_NS]
         yield together
         faults = faults[len(together) :]
 
@@ -66,7 +66,7 @@ def events_of(part: Part) -> Iterator[Part]:
     """Yield the faults that both began and ended together."""
     for begun in _by_time(part):
         ends_ns = [fault.until_ns or 0 for fault in begun]
-        is_even = max(ends_ns) - min(ends_ns) < _TOGETHER_NS or RULES[part[0].cause].disturbs
+        is_even = max(ends_ns) - min(ends_ns) < TOGETHER_NS or RULES[part[0].cause].disturbs
         yield from [begun] if is_even else ([fault] for fault in begun)
 
 
@@ -85,7 +85,7 @@ def _joined(parts: Sequence[Part], *, is_present: bool = False, is_timed: bool =
         if is_present and part[0].until_ns is None:
             word = "and" if before.until_ns is None else "and now"
         else:
-            word = "then" if part[0].since_ns - before.since_ns >= _TOGETHER_NS else "and"
+            word = "then" if part[0].since_ns - before.since_ns >= TOGETHER_NS else "and"
         text += f", {word} {phrase(part, is_present=is_present, is_timed=is_timed)}"
     more = sum(len(part) for part in parts if part not in shown)
     return f"{text}, with {plural(more, 'more fault')}" if more else text
@@ -112,11 +112,12 @@ def duration_of(part: Part) -> str:
     ends_ns = [fault.until_ns for fault in part if fault.until_ns is not None]
     if len(ends_ns) < len(part) or max(ends_ns) - part[0].since_ns < NS:
         return ""
-    is_uneven = max(max(ends_ns) - min(ends_ns), part[-1].since_ns - part[0].since_ns) > _TOGETHER_NS
+    is_uneven = max(max(ends_ns) - min(ends_ns), part[-1].since_ns - part[0].since_ns) > TOGETHER_NS
     if len(part) > len({fault.node for fault in part}):
         word = "on and off for"
     elif not all(fault.is_begin_seen and fault.is_end_seen for fault in part):
-        word = "for at least"
+        shortest, until_ns = min(zip(part, ends_ns, strict=True), key=lambda timed: timed[1] - timed[0].since_ns)
+        return f"for at least {length_text(shortest.since_ns, until_ns)}" if until_ns - shortest.since_ns >= NS else ""
     else:
         word = "for up to" if is_uneven or all(fault.is_past for fault in part) else "for"
     return f"{word} {length_text(part[0].since_ns, max(ends_ns))}"

@@ -8,7 +8,7 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert
-from helios_desktop.core.alerts.conditions import Alerts, check_alerts, find_conditions
+from helios_desktop.core.alerts.conditions import Alerts, EndedCondition, check_alerts, find_conditions, seems_over
 from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.writes import WriteVerdict
@@ -138,3 +138,52 @@ def test_member_that_is_down_for_long_does_not_absorb_later_faults() -> None:
     (second,) = cluster.hold(5, "stopped a", "frozen b", "no_leader")
     assert (first.nodes, second.nodes) == (("a",), ("b",))
     assert [alert.number for alert in cluster.hold(32, "stopped a")] == [second.number]
+
+
+def test_long_slowness_of_a_second_member_is_announced() -> None:
+    cluster = Findings()
+    assert len(cluster.hold(90, "slow_disk a")) == len(cluster.hold(90, "slow_disk b")) == 1
+
+
+def test_symptom_belongs_to_one_fault_only() -> None:
+    cluster = Findings()
+    cluster.hold(12, "partitioned b")
+    cluster.hold(2)
+    cluster.hold(20, "unreachable b")
+    cluster.hold(12, "unreachable b", "frozen b")
+    partition, freeze = cluster.state.open_incidents[0].faults
+    assert (partition.until_ns or cluster.state.now_ns) <= freeze.since_ns
+
+
+def test_second_outage_without_a_cause_is_a_fault_that_lasts() -> None:
+    cluster = Findings()
+    cluster.hold(5, "no_leader")
+    cluster.hold(8)
+    cluster.hold(5, "no_leader")
+    assert [fault.until_ns is None for fault in cluster.state.open_incidents[0].faults] == [False, True]
+
+
+def test_at_least_is_true_of_the_shorter_fault() -> None:
+    cluster = Findings()
+    cluster.hold(10, "frozen a", "frozen b")
+    cluster.hold(30, "frozen b")
+    cluster.hold(1, tick_s=70)
+    assert cluster.state.open_incidents[0].title.timed == "a and b were frozen for at least 10\xa0s"
+
+
+def test_hiccup_does_not_keep_the_alert_of_an_earlier_run_open() -> None:
+    (loss,), (slowness,), restarted = Findings().hold(5, "stopped a"), Findings().hold(90, "slow_disk a"), Findings()
+    restarted.hold(3, "slow_disk b")
+    assert seems_over(loss.key, loss.nodes, restarted.state, loss.troubles)
+    assert not seems_over(slowness.key, slowness.nodes, restarted.state, slowness.troubles)
+
+
+def test_incident_that_opens_at_the_check_which_ends_the_last_one_gets_its_own_alert() -> None:
+    cluster = Findings()
+    cluster.hold(5, "stopped a")
+    found, now_ns = find_conditions(cluster.state), cluster.state.now_ns
+    alerts, (first,) = check_alerts(Alerts(), found, now_ns)
+    with_end = replace(found, ended={first.key: EndedCondition("", now_ns)})
+    alerts, (resolved,) = check_alerts(alerts, with_end, now_ns + 40 * NS)
+    alerts, (second,) = check_alerts(alerts, found, now_ns + 41 * NS)
+    assert (resolved.until_ns, second.number) == (now_ns, first.number + 1)

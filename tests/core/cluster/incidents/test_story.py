@@ -253,7 +253,8 @@ def test_timeline_of_a_replaced_member_has_each_change() -> None:
 
 
 def test_lane_of_a_killed_member_has_no_gap_before_its_loss() -> None:
-    _truth, (stop,), state = lab_incidents("killed-follower-and-slow-disk")
+    _truth, (incident,), state = lab_incidents("killed-follower-and-slow-disk")
+    stop = next(fault for fault in incident.faults if fault.cause == "stopped")
     first = next(one for one in state.role_spans[stop.node] if one.since_ns > stop.since_ns)
     assert first.reachability is Reachability.UNREACHABLE
 
