@@ -587,7 +587,10 @@ def _end_outage(outage: Outage, evidence: Evidence, leadership: Leadership, verd
         is_first = was_busy and not _has_missed_writes(evidence, outage.began_ns[1])
         lasted_ns = max(outage.lasted_ns, rise.after_ns if is_first else 0)
         return replace(outage, lasted_ns=lasted_ns, ended_ns=rise.at_ns if was_busy else evidence.now_ns)
-    can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked
+    # The last status of a dead leader counts as valid again during each attempt to connect to it.
+    own = evidence.valid.get(leadership.leader or "")
+    is_outdated = own is not None and own.report.reported_ns < outage.began_ns[1] < evidence.now_ns
+    can_lead = leadership.leader is not None and leadership.leader not in verdict.blocked and not is_outdated
     if verdict.writes is Writes.IDLE or (can_lead and outage.is_leaderless and not was_busy):
         return replace(outage, ended_ns=evidence.now_ns)
     return outage
