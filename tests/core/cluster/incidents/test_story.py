@@ -171,7 +171,7 @@ def test_recording_that_stops_soon_after_a_fault_has_its_end_and_its_impact() ->
         ("disk-hangs-all", "The disks of n1, n2 and n3 probably hung", "Stopped for 38.9"),
         ("data-diverges", "n1 was stopped, then data differed on n1", ""),
         ("single-killed", "n1 was stopped", "Stopped for 37.8"),
-        ("certificates-expire", "No member had a valid certificate", "Unknown for about 4"),
+        ("certificates-expire", "No member had a valid certificate", "Unknown."),
     ],
 )
 def test_title_and_impact(name: str, title: str, impact: str) -> None:
