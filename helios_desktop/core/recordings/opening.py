@@ -1,15 +1,17 @@
 """Opens a recording for replay, or a copy with new events if its own cannot be used."""
 
 import sqlite3
+from collections.abc import Awaitable, Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.errors import FAILURES, DamagedError
-from helios_desktop.core.journal.files import RecordingError, open_reader, unreadable
+from helios_desktop.core.journal.files import CancelledError, RecordingError, open_reader, unreadable
 from helios_desktop.core.journal.manifest import Manifest, read_manifest
 from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.reader import JournalReader
@@ -22,7 +24,7 @@ from helios_desktop.core.recordings.state_at import EmptyError
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.threads import in_thread
+from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.core.system.version import program_version
 
 _MAX_CHECKED_BYTES: Final = 256 * 1024 * 1024
@@ -52,6 +54,11 @@ class _Readable:
     remark: str = ""
 
 
+RunJob = Callable[[Callable[[Progress, IsCancelled], _Readable]], Awaitable[_Readable]]
+"""Runs the slow part of opening in a thread, and can show its progress."""
+_SILENTLY: Final[RunJob] = partial(run_with_progress, progress=lambda _done: None)
+
+
 class Opener:
     """Opens recordings, and never changes them.
 
@@ -62,13 +69,24 @@ class Opener:
         self._folder = folder
         self._copies = 0
 
-    async def open(self, path: Path, now_ns: int, *, reanalyzes: bool = False) -> tuple[Replay, str]:
+    async def open(
+        self, path: Path, now_ns: int, *, reanalyzes: bool = False, run: RunJob = _SILENTLY
+    ) -> tuple[Replay, str]:
         """Return a replay, and a sentence about missing parts, "" if the recording is complete.
 
-        The replay begins when the leader and the members are known. Raises `RecordingError`.
+        The replay begins when the leader and the members are known. Raises `RecordingError` and `CancelledError`.
         """
         find = self._rebuild if reanalyzes else self._find_readable
-        found = await in_thread(lambda: find(path, now_ns))
+
+        def work(progress: Progress, is_cancelled: IsCancelled) -> _Readable:
+            try:
+                return find(path, now_ns, progress, is_cancelled)
+            except (RecordingError, sqlite3.OperationalError):
+                if is_cancelled():  # that interrupts SQLite, which looks like a failure
+                    raise CancelledError from None
+                raise
+
+        found = await run(work)
         try:
             replay = await open_replay(found.path, target_of(found.manifest, path), found.at_ns)
         except EmptyError:
@@ -78,7 +96,7 @@ class Opener:
         replay.remarks = (*found.manifest.remarks, *filter(None, [found.remark]))
         return replay, found.sentence
 
-    def _find_readable(self, path: Path, now_ns: int) -> _Readable:
+    def _find_readable(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:
         try:
             with open_reader(path) as reader:
                 if _is_intact(reader):
@@ -87,12 +105,15 @@ class Opener:
                     return replace(found, sentence=remark) if remark == _LATER else replace(found, remark=remark)
         except (sqlite3.DatabaseError, DamagedError):
             pass  # the damage is in a part that `open_reader` does not check
-        return replace(self._rebuild(path, now_ns), sentence=f"{path} is damaged. {_COPY}", remark="")
+        copy = self._rebuild(path, now_ns, progress, is_cancelled)
+        return replace(copy, sentence=f"{path} is damaged. {_COPY}", remark="")
 
-    def _rebuild(self, path: Path, now_ns: int) -> _Readable:
+    def _rebuild(self, path: Path, now_ns: int, progress: Progress, is_cancelled: IsCancelled) -> _Readable:
         self._copies += 1
         target = self._folder / f"{path.stem[:60]}-{self._copies}{RECORDING_SUFFIX}"
-        manifest = rebuild(path, target, Creator(program_version(), now_ns))
+        manifest = rebuild(
+            path, target, Creator(program_version(), now_ns), progress=progress, is_cancelled=is_cancelled
+        )
         with open_reader(target) as reader:
             return _Readable(target, manifest, _start_ns(reader, manifest), remark=f"Judged again. {_COPY}")
 

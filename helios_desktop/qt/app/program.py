@@ -13,7 +13,7 @@ from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
 from helios_desktop.core.monitor.login_path import remember_login_path
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
-from helios_desktop.core.recordings.opening import Opener
+from helios_desktop.core.recordings.opening import Opener, RunJob
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
@@ -50,9 +50,9 @@ class Program:
         self.scratch = scratch
         self._opener = Opener(scratch)
 
-    async def open_recording(self, path: Path, *, reanalyzes: bool = False) -> tuple[Replay, str]:
+    async def open_recording(self, path: Path, *, reanalyzes: bool, run: RunJob) -> tuple[Replay, str]:
         """Open a recording like `Opener.open`. The caller closes the replay."""
-        return await self._opener.open(path, self.now_ns(), reanalyzes=reanalyzes)
+        return await self._opener.open(path, self.now_ns(), reanalyzes=reanalyzes, run=run)
 
     def asking(self, config: ClusterConfig) -> ClusterConfig:
         """Return the configuration with the way in which this program asks the user."""

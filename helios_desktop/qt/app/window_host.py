@@ -131,13 +131,15 @@ class WindowHost:
         """Show a recording, or logs. Return a message about missing parts, or "". Raises `RecordingError`."""
         window = self.window
         path = recording = only_recording(paths)
-        if path is None:
-            read = partial(as_recording, paths, self._program.scratch)
-            try:
+        try:
+            if path is None:
+                read = partial(as_recording, paths, self._program.scratch)
                 path = await ProgressDialog("Reading logs", window).run(read, lambda: window.is_closed)
-            except CancelledError:
-                return ""
-        replay, sentence = await self._program.open_recording(path, reanalyzes=reanalyzes)
+            dialog = ProgressDialog("Analyzing the recording" if reanalyzes else "Opening the recording", window)
+            run = partial(dialog.run, should_stop=lambda: window.is_closed)
+            replay, sentence = await self._program.open_recording(path, reanalyzes=reanalyzes, run=run)
+        except CancelledError:
+            return ""
         if window.is_closed:
             await replay.close()
         else:

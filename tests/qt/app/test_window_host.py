@@ -19,6 +19,7 @@ from helios_desktop.qt.clusters.saved_clusters import recent_recordings
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_desktop.qt.style.theme import LIGHT
 from helios_desktop.qt.timeline.header import Tab
+from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.qt.recordings import Until
@@ -122,6 +123,26 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
     assert isinstance(replay, Replay)
     assert window.panels.header.range.text() == "Everything"
     assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)
+
+
+@pytest.mark.slow
+async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    shares: list[float] = []
+    monkeypatch.setattr(ProgressDialog, "show_progress", lambda _dialog, done: shares.append(done))
+    write_example(path := tmp_path / "slow.helios")
+    await host.show_recording(path, reanalyzes=True)
+    assert (shares[0], shares[-1]) == (0, 1)
+    assert isinstance(host.window.shown, Replay)
+
+
+@pytest.mark.parametrize("reanalyzes", [False, True])
+async def test_cancelled_opening_is_no_error(
+    host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reanalyzes: bool
+) -> None:
+    monkeypatch.setattr(ProgressDialog, "show_progress", lambda dialog, _done: dialog.cancel.click())
+    write_example(path := tmp_path / "slow.helios")
+    assert await host.show_recording(path, reanalyzes=reanalyzes) == ""
+    assert host.window.shown is None
 
 
 async def test_logs_open_at_their_worst_incident_without_graphs(
