@@ -80,7 +80,7 @@ check_commands() {
 # The example recording, the fonts, the web page and the template of the report must be in the folder `$1`.
 check_resources() {
     step "resources"
-    diff --recursive --exclude='*.py' --exclude=__pycache__ resources/helios_resources "$1/_internal/helios_resources" >>"$log" ||
+    diff --recursive --exclude='*.py' --exclude=__pycache__ --exclude=docs resources/helios_resources "$1/_internal/helios_resources" >>"$log" ||
         fail "the resources of the package differ from the source"
 }
 

@@ -63,6 +63,9 @@ TOOLS: Final = {
     "monkey": Tool("Use the window at random while gateways fail. 10 min.", _module("tests.tools.monkey"), True),
     "gallery": Tool("Draw each panel in each state; find cut or faint text.", _module("tests.tools.gallery"), True),
     "screenshots": Tool("Draw the pictures of the docs.", _module("tests.tools.pictures", "docs/pictures")),
+    "animation": Tool(
+        "Record the README's animation. Needs ImageMagick.", _module("tests.tools.animation", "docs/pictures/demo.gif")
+    ),
     "download-servers": Tool(
         "Unpack etcd, NATS and Prometheus from Debian into build/.", ("packaging/get-servers.sh",)
     ),

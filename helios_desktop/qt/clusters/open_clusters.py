@@ -5,7 +5,6 @@ from collections.abc import Callable
 from functools import partial
 from typing import Final
 
-from PySide6.QtGui import QAction
 from PySide6.QtWidgets import QMenu, QWidget
 
 from helios_desktop.core.cluster.state import assess
@@ -83,12 +82,17 @@ class ClusterMenu:
                 synonyms="edit remove delete duplicate start page",
             ),
             Action(
-                "cluster.close", "C&lose the cluster", self.close_shown, MenuSection.CLUSTER, needs=needs_live_cluster
+                "cluster.close",
+                "C&lose the cluster",
+                self.close_shown,
+                MenuSection.CLUSTER,
+                "Ctrl+W",
+                needs=needs_live_cluster,
             ),
         )
 
-    def menu(self, parent: QWidget, commands: Commands, more: list[QAction], theme: Theme) -> QMenu:
-        """Return a menu of all clusters, with the other menus at its end. It is deleted when it closes."""
+    def menu(self, parent: QWidget, commands: Commands, theme: Theme) -> QMenu:
+        """Return a menu of all clusters. It is deleted when it closes."""
         menu = QMenu(parent)
         menu.setToolTipsVisible(True)
         menu.aboutToHide.connect(menu.deleteLater)
@@ -114,19 +118,6 @@ class ClusterMenu:
         menu.addAction(commands["clusters.manage"])
         menu.addSeparator()
         menu.addActions([commands[name] for name in ("cluster.connect", "cluster.demo", "recording.open")])
-        menu.addSeparator()
-        listed = set(menu.actions())
-        for other in more:
-            submenu = other.menu()
-            if isinstance(submenu, QMenu) and listed.intersection(submenu.actions()):
-                # The saved clusters, which are its only submenu, are listed above as well.
-                rest = menu.addMenu(submenu.title())
-                rest.setToolTipsVisible(True)
-                rest.addActions(
-                    [action for action in submenu.actions() if action not in listed and action.menu() is None]
-                )
-            else:
-                menu.addAction(other)
         return menu
 
     def close_shown(self) -> None:

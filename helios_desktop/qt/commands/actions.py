@@ -110,8 +110,8 @@ class Action:
     title:    with & before its mnemonic, and … at the end if it opens a dialog
     run:      performs the action
     place:    its section in the menus
-    keys:     the shortcut in Qt's notation: `Ctrl+K`, `Shift+E`, `?`. The focused control gets keys without Ctrl, Alt
-              or Meta first, if it uses them
+    keys:     the shortcuts in Qt's notation, such as `Ctrl+F; /`. No plain letter or Space, since users type those
+              by accident
     tip:      what it does, if the title is not enough
     needs:    when it is available
     dynamic_title: returns a title that depends on the context; "" for `title`

@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QMainWindow
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.commands import Commands, Menus
+from helios_desktop.qt.commands.help_dialogs import DocsDialog, about_box
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.palette_entries import PALETTE, Source, action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
@@ -48,15 +49,23 @@ class CommandController:
         tip = "Search all actions, nodes, saved clusters and bookmarks"
         return (
             Action(PALETTE, "Find &anything…", self.palette.open, MenuSection.SEARCH, "Ctrl+K", tip=tip),
+            Action("help.docs", "&Documentation", self._show_docs, MenuSection.HELP, "F1", synonyms="manual tutorial"),
             Action(
                 "shortcuts.show",
                 "&Keyboard shortcuts",
                 self.show_shortcuts,
                 MenuSection.HELP,
-                "?",
+                "Ctrl+/",
                 synonyms="keys hotkeys help",
             ),
+            Action("help.about", "&About Helios Desktop", self._show_about, MenuSection.HELP, synonyms="version"),
         )
+
+    def _show_docs(self) -> None:
+        bring_up(self._window.findChild(DocsDialog) or DocsDialog(self._window))
+
+    def _show_about(self) -> None:
+        about_box(self._window).open()
 
     def show_shortcuts(self) -> None:
         """Show the list of shortcuts."""

@@ -1,6 +1,5 @@
 """The actions of a window as `QAction`s with their shortcuts, and the menus with them."""
 
-import re
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Final
@@ -8,15 +7,8 @@ from typing import Final
 from PySide6.QtCore import QObject
 from PySide6.QtGui import QAction, QKeySequence
 from PySide6.QtWidgets import (
-    QAbstractButton,
-    QAbstractSpinBox,
-    QApplication,
-    QComboBox,
-    QLineEdit,
     QMainWindow,
     QMenu,
-    QPlainTextEdit,
-    QTextEdit,
     QWidget,
 )
 
@@ -26,14 +18,7 @@ from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
 
 MENUS: Final = {
-    "&Cluster": (
-        MenuSection.CLUSTERS,
-        MenuSection.SAVED,
-        MenuSection.RECORDINGS,
-        MenuSection.CONNECTION,
-        MenuSection.CLUSTER,
-        MenuSection.PROGRAM,
-    ),
+    "&File": (MenuSection.RECORDINGS, MenuSection.PROGRAM),
     "&View": (
         MenuSection.PAUSE,
         MenuSection.GRAPHS,
@@ -43,6 +28,7 @@ MENUS: Final = {
         MenuSection.THEME,
         MenuSection.TIMES,
     ),
+    "&Cluster": (MenuSection.CLUSTERS, MenuSection.SAVED, MenuSection.CONNECTION, MenuSection.CLUSTER),
     "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
     "&Help": (MenuSection.HELP,),
 }
@@ -63,12 +49,10 @@ class Commands(QObject):
         self._context = ActionContext()
         self._declared = {action.id: action for action in actions}
         self._qt_actions = {action.id: self._create(action) for action in self._declared.values()}
-        self._plain: list[tuple[QAction, str]] = []
         self._explained: list[tuple[QWidget, str]] = []
         # This keeps the shortcuts working if the menu bar is hidden.
         window.addActions(list(self._qt_actions.values()))
         self._update()
-        QApplication.instance().focusChanged.connect(self._focus_moved)  # type: ignore[union-attr]  # there is one
 
     def __getitem__(self, name: str) -> QAction:
         """Return the `QAction` with this id. Raises `KeyError` if there is none."""
@@ -109,6 +93,7 @@ class Commands(QObject):
 
     def _create(self, action: Action) -> QAction:
         qt_action = QAction(self)
+        qt_action.setShortcuts(QKeySequence.listFromString(action.keys))
         qt_action.setCheckable(action.is_on is not None)
         qt_action.triggered.connect(partial(self._run, action))
         return qt_action
@@ -118,24 +103,11 @@ class Commands(QObject):
         self.update_checks()
 
     def _update(self) -> None:
-        self._plain.clear()
         for action in self._declared.values():
-            qt_action, disabled_reason, title = (
-                self._qt_actions[action.id],
-                self.disabled_reason(action),
-                self._title_with_mnemonic(action),
-            )
-            keys = action.keys
-            if is_plain(keys):
-                # The shortcut depends on the focus. The menu always shows it, as the text after a tab.
-                self._plain.append((qt_action, keys))
-                title = f"{title}\t{shown_keys(keys)}"
-            else:
-                qt_action.setShortcut(QKeySequence(keys))
-            qt_action.setText(title)
+            qt_action, disabled_reason = self._qt_actions[action.id], self.disabled_reason(action)
+            qt_action.setText(self._title_with_mnemonic(action))
             qt_action.setToolTip(disabled_reason or action.tip or self.title(action))
             qt_action.setEnabled(not disabled_reason)
-        self._focus_moved(None, QApplication.focusWidget())
         for widget, name in self._explained:
             self._explain(widget, name)
 
@@ -150,42 +122,13 @@ class Commands(QObject):
             widget, "\n".join(filter(None, (f"{words} ({keys})" if keys else words, self.disabled_reason(action))))
         )
 
-    def _focus_moved(self, _before: QWidget | None, now: QWidget | None) -> None:
-        for qt_action, keys in self._plain:
-            qt_action.setShortcut(QKeySequence("" if is_taken(keys, now) else keys))
-
 
 def shown_keys(keys: str) -> str:
-    """Return a shortcut in the notation of this system."""
+    """Return the first shortcut in the notation of this system."""
     signs = {"Left": "←", "Right": "→", "Up": "↑", "Down": "↓"}
-    text = QKeySequence(keys).toString(QKeySequence.SequenceFormat.NativeText)
+    text = QKeySequence(keys.partition("; ")[0]).toString(QKeySequence.SequenceFormat.NativeText)
     *modifiers, last = text.split("+") if not text.endswith("+") else [text]
     return "+".join((*modifiers, signs.get(last, last)))
-
-
-_NOT_PLAIN: Final = re.compile(r".*(Ctrl|Alt|Meta)\+.+|(Shift\+)?F\d+|", re.DOTALL)
-
-
-def is_plain(keys: str) -> bool:
-    """Whether the focused control gets these keys first: letters, signs, Space and arrows, but no function keys."""
-    return not _NOT_PLAIN.fullmatch(keys)
-
-
-def is_taken(keys: str, focused: QWidget | None) -> bool:
-    """Whether `focused` handles these plain keys itself."""
-    if isinstance(focused, (QLineEdit, QComboBox, QAbstractSpinBox)):
-        return True
-    if isinstance(focused, (QPlainTextEdit, QTextEdit)) and not focused.isReadOnly():
-        return True
-    key = keys.removeprefix("Shift+")
-    if key == "Space":
-        return isinstance(focused, QAbstractButton)
-    if len(key) == 1:
-        return False
-    # Most controls use the navigation keys, but buttons and the central widget of the window do not.
-    return not (
-        focused is None or isinstance(focused, QAbstractButton) or isinstance(focused.parentWidget(), QMainWindow)
-    )
 
 
 class Menus:

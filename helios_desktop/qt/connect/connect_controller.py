@@ -82,7 +82,7 @@ class ConnectController:
                 "cluster.logs",
                 "Open lo&g files…",
                 self.ask_for_logs,
-                MenuSection.CLUSTERS,
+                MenuSection.RECORDINGS,
                 synonyms="etcd logs journalctl import past incident",
             ),
         )

@@ -104,7 +104,7 @@ class HistoryController:
                 "N&ext event of the replay",
                 lambda: self.replay_controller.step(True),
                 MenuSection.EVENTS,
-                "Right",
+                "Alt+Right",
                 needs=needs_replay,
             ),
             Action(
@@ -112,7 +112,7 @@ class HistoryController:
                 "P&revious event of the replay",
                 lambda: self.replay_controller.step(False),
                 MenuSection.EVENTS,
-                "Left",
+                "Alt+Left",
                 needs=needs_replay,
             ),
             Action(
@@ -120,7 +120,7 @@ class HistoryController:
                 "&Bookmark this…",
                 self._bookmark,
                 MenuSection.NOTES,
-                "B",
+                "Ctrl+B",
                 needs=needs_data,
                 synonyms="note annotate mark",
             ),
@@ -129,7 +129,7 @@ class HistoryController:
                 "Book&marks and notes…",
                 self.notes_controller.show_list,
                 MenuSection.NOTES,
-                "Ctrl+B",
+                "Ctrl+Shift+B",
                 needs=needs_history,
             ),
         )

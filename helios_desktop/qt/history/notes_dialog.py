@@ -118,7 +118,7 @@ class NotesDialog(FramedDialog):
         elif self.model.rows:
             show_text(self.whole, "Press Enter to show the selected one on the timeline.")
         else:
-            show_text(self.whole, "No bookmarks yet. Press B to bookmark the selected event or time.")
+            show_text(self.whole, "No bookmarks yet. To add one, choose “Bookmark this” in the Go menu.")
 
     def _emit_selected(self, signal: Any) -> None:
         note = self._selected()

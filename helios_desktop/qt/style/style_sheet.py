@@ -24,6 +24,7 @@ MONO: Final = 12
 
 _SHEET: Final = Template("""
 QMainWindow, QSplitter, QSplitter::handle { background: ${background}; }
+QSplitter::handle:hover, QSplitter::handle:pressed { background: ${mark}; }
 QDialog, QMessageBox { background: ${dialog}; }
 QToolTip { background: ${dialog_button}; color: ${text}; border: 1px solid ${mark}; padding: ${space}px; }
 QMenuBar { background: ${background}; color: ${text_secondary}; padding: 1px ${gap}px; }

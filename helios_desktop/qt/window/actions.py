@@ -21,7 +21,7 @@ def window_actions(
         "&Pause",
         toggle_pause,
         MenuSection.PAUSE,
-        "Space",
+        "Ctrl+P",
         "Pause the view. Recording continues.",
         needs=needs_data,
         dynamic_title=_pause_title,
@@ -32,7 +32,7 @@ def window_actions(
         "Go &live",
         go_live,
         MenuSection.PAUSE,
-        "L",
+        "Ctrl+L",
         needs=needs_data,
         dynamic_title=_live_title,
         synonyms="resume unfreeze now",
@@ -43,7 +43,7 @@ def window_actions(
         "&Explain cluster health",
         partial(_toggle_why, panels),
         MenuSection.DETAILS,
-        "W",
+        "Ctrl+I",
         needs=needs_data,
         is_on=partial(side.is_open, "why"),
         synonyms="why quorum down unreachable partition heartbeat split brain reasons",
@@ -62,15 +62,23 @@ def window_actions(
         "Show &incidents",
         panels.timeline.header.tabs[Tab.INCIDENTS].click,
         MenuSection.EVENTS,
-        "I",
+        "Ctrl+Shift+I",
         needs=needs_data,
         synonyms="alerts alarms notifications diff what changed",
     )
     forwards, back = partial(_jump, panels, 1), partial(_jump, panels, -1)
     words = "election failover leader problem error outage"
-    yield Action("events.next", "&Next incident", forwards, MenuSection.EVENTS, "E", needs=needs_data, synonyms=words)
     yield Action(
-        "events.previous", "&Previous incident", back, MenuSection.EVENTS, "Shift+E", needs=needs_data, synonyms=words
+        "events.next", "&Next incident", forwards, MenuSection.EVENTS, "Ctrl+G", needs=needs_data, synonyms=words
+    )
+    yield Action(
+        "events.previous",
+        "&Previous incident",
+        back,
+        MenuSection.EVENTS,
+        "Ctrl+Shift+G",
+        needs=needs_data,
+        synonyms=words,
     )
     yield Action(
         "events.errors",
@@ -89,6 +97,7 @@ def window_actions(
         is_on=window.isFullScreen,
         synonyms="kiosk wall display tv",
     )
+    yield Action("window.reset", "&Reset the layout", panels.reset_layout, MenuSection.WINDOW, synonyms="splitter")
     yield Action("program.quit", "&Quit", partial(_close, window), MenuSection.PROGRAM, "Ctrl+Q", synonyms="exit")
 
 

@@ -55,6 +55,8 @@ class Banner(QFrame):
         super().__init__()
         self._view = view
         self._problems = ProblemTracker()
+        self.is_cluster_covered = False
+        """The window shows another page, on which a problem of this cluster would mislead."""
         self._notice = ""
         self._written: tuple[str, Path] | None = None
         self._written_timer = QTimer(self, singleShot=True, interval=_WRITTEN_MS)
@@ -133,6 +135,8 @@ class Banner(QFrame):
             self._show(Health.HEALTHY, "", sentence, *offered)
         elif self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
+        elif self.is_cluster_covered:
+            self.hide()
         elif self._remarks and problem is None:
             self._show_remarks()
         elif problem is not None and needs_sign_in(problem.observer):

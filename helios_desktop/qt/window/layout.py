@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QMainWindow, QScrollArea, QWidget
 
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.style.measures import HISTORY, Measures
+from helios_desktop.qt.style.measures import Measures
 from helios_desktop.qt.widgets.dialogs import resize_to_screen
 
 SIZE: Final = (1280, 800)
@@ -23,9 +23,8 @@ MORE_ROWS: Final = 10
 INCIDENT_ROWS: Final = 6
 _GOOD_GRAPH: Final = 110
 """The lists get `MORE_ROWS` before the graphs grow beyond this height."""
-AXIS: Final = 20
-_BOTTOM: Final = 10
-"""Below the last row, if there is no history bar."""
+AXIS: Final = 26
+"""The time axis, and the space between lanes and graphs."""
 _GAP: Final = 16
 _GRAPH_LIST_FROM_PX: Final = 1_200
 _GRAPH_LIST_SHARE: Final = 0.343
@@ -49,49 +48,38 @@ def window_title(source: ClusterSource | None, alerts: int = 0) -> str:
 
 
 class Heights(NamedTuple):
-    """The heights of the parts of the window: number and height of the graphs, and the rest for the timeline.
-
-    history: 0 if there is no room for it
-    """
+    """How many graphs are shown, and the height of each in pixels."""
 
     graphs: int
     graph: int
-    timeline: int
-    history: int
 
 
-def share_height(
-    room: int,
-    graphs: int,
-    measures: Measures,
-    *,
-    is_beside: bool = False,
-    has_history: bool = True,
-    is_incident: bool = False,
-) -> Heights:
-    """Share the height below the nodes and the lanes. Graphs are left out so that the timeline keeps some rows.
+def graphs_px(graphs: int, graph: int) -> int:
+    """Return the height that graphs take below the lanes, with their time axis."""
+    return AXIS + graphs * (graph + _GAP)
 
-    is_beside: the timeline is beside the graphs, and needs none of the height
-    has_history: the history bar is shown
+
+def fit_graphs(room: int, wanted: int) -> Heights:
+    """Fill the height below the lanes with as many of the wanted graphs as fit."""
+    graphs = max(0, min(wanted, (room - AXIS) // (MIN_GRAPH + _GAP)))
+    return Heights(graphs, (room - AXIS) // graphs - _GAP if graphs else 0)
+
+
+def share_height(room: int, graphs: int, measures: Measures, *, is_incident: bool = False) -> Heights:
+    """Share the height below the lanes until the user does. Graphs are left out so that the timeline keeps some rows.
+
     is_incident: the graphs explain an incident. They get all but six rows, and only two of them can take more
     """
-    if is_beside:
-        most = (room - AXIS - HISTORY) // (MIN_GRAPH + _GAP)
-        graphs = max(0, min(graphs, most))
-        graph = min((room - AXIS - HISTORY) // graphs - _GAP, 2 * MAX_GRAPH) if graphs else 0
-        return Heights(graphs, graph, room, HISTORY)
     header = measures.row + 6
-    history = HISTORY if has_history and room >= AXIS + header + MIN_ROWS * measures.row + HISTORY + MIN_GRAPH else 0
-    free = room - AXIS - header - (history or _BOTTOM)
+    free = room - AXIS - header
     while graphs and free - graphs * (MIN_GRAPH + _GAP) < _least_rows(graphs, is_incident=is_incident) * measures.row:
         graphs -= 1
     if not graphs:
-        return Heights(0, 0, max(0, room - history), history)
+        return Heights(0, 0)
     wanted = (INCIDENT_ROWS, INCIDENT_ROWS) if is_incident else (WANTED_ROWS, MORE_ROWS)
     graph, with_more_rows = ((free - rows * measures.row) // graphs - _GAP for rows in wanted)
     graph = min(graph, max(with_more_rows, _GOOD_GRAPH))
-    graph = min(max(graph, MIN_GRAPH), 2 * MAX_GRAPH if is_incident else MAX_GRAPH)
-    return Heights(graphs, graph, room - history - AXIS - graphs * (graph + _GAP), history)
+    return Heights(graphs, min(max(graph, MIN_GRAPH), 2 * MAX_GRAPH if is_incident else MAX_GRAPH))
 
 
 def _least_rows(graphs: int, *, is_incident: bool) -> int:

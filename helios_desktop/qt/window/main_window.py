@@ -265,6 +265,10 @@ class MainWindow(QMainWindow):
         self.pages.setCurrentWidget(self.start_page if self._shown is None else self.panels)
         self.panels.header.setVisible(self._shown is not None)
 
+    def _page_changed(self) -> None:
+        self.panels.banner.is_cluster_covered = self.pages.currentWidget() is not self.panels
+        self.panels.banner.refresh()
+
     def sign_in(self, config: ClusterConfig) -> None:
         """Ask for the credentials of a cluster, and then show it."""
         self._connect_controller.sign_in_now(config)
@@ -330,7 +334,7 @@ class MainWindow(QMainWindow):
         self._list_saved_clusters()
         self.show_page()
         self._count_alerts()
-        # Nothing has the focus at first, so that Space pauses the view; Tab goes to the first control.
+        # Nothing has the focus at first, so that Space presses no button; Tab goes to the first control.
         # If the user is in the history bar, it keeps the focus.
         if not self.history_controller.history.hasFocus() or source is None:
             if source is None:
@@ -499,7 +503,6 @@ class MainWindow(QMainWindow):
         column.addWidget(self.pages, 1)
         self.panels.add_history(self.history_controller.history)
         self.setCentralWidget(central)
-        self.menuBar().setVisible(False)
         self.setMinimumSize(*MINIMUM)
 
     def _connect_signals(self) -> None:
@@ -508,6 +511,7 @@ class MainWindow(QMainWindow):
         self.appearance.failed.connect(self.say)
         self._host.settings.changed.connect(self.settings_controller.show_mistakes)
         self._host.settings.saved_clusters_changed.connect(self._list_saved_clusters)
+        self.pages.currentChanged.connect(self._page_changed)
         self.view.incident_requested.connect(self.show_incident)
         self.history_controller.history.incidents = self.panels.timeline.incidents.known
         header = self.panels.header
@@ -591,7 +595,7 @@ class MainWindow(QMainWindow):
         button = self.panels.header.cluster
         if not button.isVisible():
             button = self.all_clusters.cluster
-        menu = self.clusters.menu(self, self.commands, self.menuBar().actions(), self.view.theme)
+        menu = self.clusters.menu(self, self.commands, self.view.theme)
         menu.popup(button.mapToGlobal(button.rect().bottomLeft()))
 
 

@@ -1,9 +1,11 @@
 """The page that shows a cluster: its nodes, graphs and events on one time axis, and details at the right."""
 
+from typing import Final
+
 from msgspec.structs import replace
-from PySide6.QtCore import QEvent, QObject, QSettings, Signal
+from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QBoxLayout, QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QBoxLayout, QHBoxLayout, QSplitter, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.event import Event
@@ -27,10 +29,15 @@ from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.window.demo_panel import DemoPanel
 from helios_desktop.qt.window.header import Header
 from helios_desktop.qt.window.incident_title import IncidentTitle
-from helios_desktop.qt.window.layout import graph_list_width, share_height
+from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.wording.connection_text import connection_summary
+
+_HANDLE_PX: Final = 4
+_MIN_PANE_PX: Final = 90
+_SPLIT: Final = "splitter"
+"""The group of settings with the graphs' share of the splitter, by its orientation."""
 
 
 class Panels(QWidget):
@@ -44,6 +51,7 @@ class Panels(QWidget):
     def __init__(self, view: ViewContext, settings: QSettings, tasks: Tasks) -> None:
         super().__init__()
         self._view = view
+        self._settings = settings
         self.selected: int | None = None
         self.header = Header(view)
         self.banner = Banner(view)
@@ -61,9 +69,9 @@ class Panels(QWidget):
         self._main = QWidget()
         self._main.setFocusProxy(self.timeline)
         self.side = SidePanel(view, settings, self._main)
-        self._grid = QGridLayout()
-        self._graphs = QVBoxLayout()
-        self._lists = QHBoxLayout()
+        self.splitter = QSplitter(handleWidth=_HANDLE_PX, childrenCollapsible=False)
+        self._graphs_pane, self._lists_pane = QWidget(), QWidget()
+        self._column, self._lists = QVBoxLayout(self._main), QHBoxLayout(self._lists_pane)
         self._history: QWidget | None = None
         self._is_wide: bool | None = None
         self._build()
@@ -168,30 +176,33 @@ class Panels(QWidget):
         return (self.nodes, *middle, *history, self.side)
 
     def add_history(self, history: QWidget) -> None:
-        """Show the history of the recording below the graphs or the timeline."""
+        """Show the history of the recording at the bottom."""
         self._history = history
-        history.installEventFilter(self)
-        self._arrange(is_wide=False)
+        self._column.addWidget(history)
 
     def _arrange(self, *, is_wide: bool) -> None:
-        """Put the timeline beside the graphs, as wide as the first of three nodes, or below them."""
-        if is_wide is self._is_wide or self._history is None:
+        """Put the timeline beside the graphs, or below them."""
+        if is_wide is self._is_wide:
             return
-        self._is_wide, grid = is_wide, self._grid
-        for index in reversed(range(grid.count())):
-            grid.takeAt(index)
-        if is_wide:
-            grid.addLayout(self._lists, 0, 0, 3, 1)
-            grid.addLayout(self._graphs, 0, 1)
-            grid.addWidget(self._history, 2, 1)
-        else:
-            grid.addLayout(self._graphs, 0, 0)
-            grid.addLayout(self._lists, 1, 0)
-            grid.addWidget(self._history, 2, 0)
+        self._is_wide = is_wide
+        self.splitter.setOrientation(Qt.Orientation.Horizontal if is_wide else Qt.Orientation.Vertical)
+        self.splitter.insertWidget(0, self._lists_pane if is_wide else self._graphs_pane)
         self._lists.setDirection(QBoxLayout.Direction.TopToBottom if is_wide else QBoxLayout.Direction.LeftToRight)
-        grid.setRowStretch(1, 1)
-        for column in range(2):
-            grid.setColumnStretch(column, column + 1 if is_wide else 1 - column)
+
+    def reset_layout(self) -> None:
+        """Forget where the user has dragged the splitters."""
+        self._settings.remove(_SPLIT)
+        self.side.forget_width()
+        self._share_height()
+
+    @property
+    def _split_setting(self) -> str:
+        return f"{_SPLIT}/{self.splitter.orientation().name}"
+
+    def _keep_split(self) -> None:
+        sizes = self.splitter.sizes()
+        self._settings.setValue(self._split_setting, sizes[self.splitter.indexOf(self._graphs_pane)] / sum(sizes))
+        self._share_height()
 
     def _share_height(self) -> None:
         width = self.window().width()
@@ -199,19 +210,20 @@ class Panels(QWidget):
         self.side.fit_to_window(width)
         is_wide = width >= WIDE_PX and self._view.has_graphs
         self._arrange(is_wide=is_wide)
-        top = self.title if self._view.is_past_incident else self.nodes
         self._place_graph_list(width)
-        room = self.height() - 10 - top.height() - 14 - self.charts.lanes_px - 10
-        has_history = self._history is not None and not self._history.isHidden()
-        heights = share_height(
-            room,
-            self.charts.wanted_graphs,
-            measures,
-            is_beside=is_wide,
-            has_history=has_history,
-            is_incident=self.charts.focus is not None,
-        )
-        self.charts.set_heights(heights.graphs, heights.graph)
+        share = float(str(self._settings.value(self._split_setting, 0.0, float)))
+        is_chosen = 0 < share < 1 and self._view.has_graphs
+        lanes, wanted, height = self.charts.lanes_px, self.charts.wanted_graphs, self.splitter.height() - _HANDLE_PX
+        if is_wide:
+            graphs = fit_graphs(height - lanes, wanted)
+            right = round(self.splitter.width() * (share if is_chosen else 2 / 3))
+            self.splitter.setSizes([self.splitter.width() - right, right])
+        else:
+            graphs = share_height(height - lanes, wanted, measures, is_incident=self.charts.focus is not None)
+            top = max(round(share * height), lanes + graphs_px(0, 0)) if is_chosen else lanes + graphs_px(*graphs)
+            graphs = fit_graphs(top - lanes, wanted) if is_chosen else graphs
+            self.splitter.setSizes([top, height - top])
+        self.charts.set_heights(*graphs)
 
     def _place_graph_list(self, width: int) -> None:
         """Show the further graphs as a list if there is room, otherwise as a menu."""
@@ -225,9 +237,11 @@ class Panels(QWidget):
         button = self.timeline.header.more_graphs
         graph_menu(self.charts, button).popup(button.mapToGlobal(button.rect().bottomLeft()))
 
-    def eventFilter(self, _watched: QObject, event: QEvent) -> bool:
-        """Share the room again when the side panel or the history bar appears or disappears."""
-        if event.type() in (QEvent.Type.ShowToParent, QEvent.Type.HideToParent):
+    def eventFilter(self, watched: QObject, event: QEvent) -> bool:
+        """Share the room again when the side panel appears or disappears, or the height for it changes."""
+        is_resized = isinstance(event, QResizeEvent) and event.size().height() != event.oldSize().height()
+        is_toggled = event.type() in (QEvent.Type.ShowToParent, QEvent.Type.HideToParent)
+        if is_resized if watched is self.splitter else is_toggled:
             self._share_height()
         return False
 
@@ -263,29 +277,36 @@ class Panels(QWidget):
         self.header.add_demo_buttons(self.faults, self.demo.leader)
         self.header.is_explained = lambda: self.side.is_open("why")
         self.header.is_zoomed = lambda: self.charts.range.selected is not None
-        column = QVBoxLayout(self._main)
+        column = self._column
         column.setContentsMargins(0, 10, 0, 0)
         column.setSpacing(0)
         column.addWidget(self.title)
         column.addWidget(self.nodes)
         column.addSpacing(14)
-        self._graphs.setContentsMargins(MARGIN, 0, MARGIN, 0)
-        self._graphs.addWidget(self.charts)
+        graphs = QVBoxLayout(self._graphs_pane)
+        graphs.setContentsMargins(MARGIN, 0, MARGIN, 0)
+        graphs.setSpacing(0)
+        graphs.addWidget(self.charts)
+        graphs.addStretch()
+        self._lists.setContentsMargins(0, 0, 0, 0)
         self._lists.addWidget(self.timeline, 3)
         self._lists.addWidget(self.graph_list, 2)
         self._lists.setSpacing(0)
-        self._grid.setSpacing(0)
-        column.addLayout(self._grid, 1)
+        for pane in (self._graphs_pane, self._lists_pane):
+            pane.setMinimumHeight(_MIN_PANE_PX)  # in place of the height of its content, which follows the splitter
+            self.splitter.addWidget(pane)
+        self._arrange(is_wide=False)
+        column.addWidget(self.splitter, 1)
         row = QHBoxLayout(self)
         row.setContentsMargins(0, 0, 0, 0)
-        row.setSpacing(0)
-        row.addWidget(self._main, 1)
-        row.addWidget(self.side)
+        row.addWidget(self.side.splitter)
 
     def _connect_signals(self) -> None:
         view = self._view
         view.node_changed.connect(self._show_node)
         self.side.installEventFilter(self)
+        self.splitter.installEventFilter(self)
+        self.splitter.splitterMoved.connect(self._keep_split)
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
         view.incident_changed.connect(self._show_incident)
         view.leaving_cluster.connect(self._clear_selection)

@@ -3,8 +3,8 @@
 from typing import Final
 
 from PySide6.QtCore import QSettings, Qt, Signal
-from PySide6.QtGui import QFont, QHideEvent, QKeyEvent, QMouseEvent, QResizeEvent
-from PySide6.QtWidgets import QApplication, QFrame, QHBoxLayout, QStackedWidget, QVBoxLayout, QWidget
+from PySide6.QtGui import QFont, QHideEvent, QKeyEvent
+from PySide6.QtWidgets import QApplication, QFrame, QHBoxLayout, QSplitter, QStackedWidget, QVBoxLayout, QWidget
 
 from helios_desktop.qt.inspector.details_page import DetailsPage
 from helios_desktop.qt.style.measures import MARGIN, measures_for
@@ -20,12 +20,11 @@ _MAX_SHARE: Final = 0.6
 """The panel's maximum width, as a share of the width of the window."""
 _BESIDE_PX: Final = 560
 """The minimum width of the content beside the panel. In a window without room for both, the panel takes its place."""
-_EDGE_PX: Final = 5
 _SETTING: Final = "inspector/width"
 
 
 class SidePanel(QFrame):
-    """Hidden until a page is opened. `add` the pages first. The left edge can be dragged, and the width is kept.
+    """Hidden until a page is opened. `add` the pages first. `splitter` holds `beside` and the panel.
 
     beside: hidden while the panel is open in a window that is too narrow for both
     """
@@ -42,6 +41,7 @@ class SidePanel(QFrame):
         self.title = make_note(kind="")
         self.close_ = FlatButton("", "close")
         self._stack = QStackedWidget()
+        self.splitter = QSplitter(handleWidth=1, childrenCollapsible=False)
         self._build()
         self.hide()
 
@@ -93,14 +93,10 @@ class SidePanel(QFrame):
         """Apply the width that the user selected, as far as there is room."""
         most = min(width - _BESIDE_PX, round(width * _MAX_SHARE))
         self._beside.setHidden(most < MIN_PX and not self.isHidden())
-        if most < MIN_PX:
-            self.setMinimumWidth(MIN_PX)
-            self.setMaximumWidth(width)
-        elif isinstance(self._stack.currentWidget(), DemoPanel):
-            self.setFixedWidth(MIN_PX)
-        else:
-            chosen = self._settings.value(_SETTING, measures_for(width).inspector, int)
-            self.setFixedWidth(max(MIN_PX, min(int(str(chosen)), most)))
+        self.setMaximumWidth(width if most < MIN_PX else most)
+        chosen = int(str(self._settings.value(_SETTING, measures_for(width).inspector, int)))
+        own = MIN_PX if isinstance(self._stack.currentWidget(), DemoPanel) else max(MIN_PX, min(chosen, most))
+        self.splitter.setSizes([width - own - self.splitter.handleWidth(), own])
 
     def hideEvent(self, event: QHideEvent) -> None:
         """Show the widget beside the panel again."""
@@ -114,19 +110,18 @@ class SidePanel(QFrame):
         else:
             super().keyPressEvent(event)
 
-    def resizeEvent(self, event: QResizeEvent) -> None:
-        """Keep the edge as high as the panel."""
-        super().resizeEvent(event)
-        self._edge.setFixedHeight(self.height())
+    def forget_width(self) -> None:
+        """Forget the width that the user selected."""
+        self._settings.remove(_SETTING)
 
-    def _drag(self, left: int) -> None:
-        """Move the left edge by `left` pixels."""
-        if not isinstance(self._stack.currentWidget(), DemoPanel):
-            self._settings.setValue(_SETTING, max(MIN_PX, self.width() - left))
-            self.fit_to_window(self.window().width())
+    def _keep_width(self) -> None:
+        if not self.is_open("demo"):
+            self._settings.setValue(_SETTING, self.width())
 
     def _build(self) -> None:
         self.setProperty("kind", "side")
+        self.setMinimumWidth(MIN_PX)
+        self._beside.setMinimumWidth(_BESIDE_PX - self.splitter.handleWidth())
         self.setAccessibleName("Details")
         self.close_.setAccessibleName("Close")
         self.close_.clicked.connect(self.close_page)
@@ -139,19 +134,7 @@ class SidePanel(QFrame):
         column.setSpacing(0)
         column.addLayout(head)
         column.addWidget(self._stack, 1)
-        self._edge = _Edge(self)
-        self._edge.dragged.connect(self._drag)
-
-
-class _Edge(QWidget):
-    """The left edge, which can be dragged."""
-
-    dragged = Signal(int)
-
-    def __init__(self, panel: SidePanel) -> None:
-        super().__init__(panel)
-        self.setCursor(Qt.CursorShape.SplitHCursor)
-        self.setFixedWidth(_EDGE_PX)
-
-    def mouseMoveEvent(self, event: QMouseEvent) -> None:
-        self.dragged.emit(self.mapToParent(event.position().toPoint()).x())
+        self.splitter.addWidget(self._beside)
+        self.splitter.addWidget(self)
+        self.splitter.setStretchFactor(0, 1)
+        self.splitter.splitterMoved.connect(self._keep_width)

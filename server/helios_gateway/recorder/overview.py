@@ -1,5 +1,6 @@
 """What the web page of `helios-gateway` shows about a cluster: the headline, the members and the incidents."""
 
+import asyncio
 import time
 from collections.abc import Iterable
 from datetime import UTC
@@ -17,7 +18,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import age_text, time_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.observation import Observation, tick
-from helios_desktop.core.model.timestamps import NS, timestamp_or_none
+from helios_desktop.core.model.timestamps import timestamp_or_none
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
@@ -27,7 +28,7 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 _MAX_EVENTS: Final = 1_000
 """How many events about incidents are read from the recording."""
 MAX_INCIDENTS: Final = 50
-_MAX_IDLE_NS: Final = 5 * NS
+_WATCH_PERIOD_S: Final = 1.0
 
 
 _Key = tuple[str, int]
@@ -60,7 +61,7 @@ class Overview:
         await self._tasks.close()
 
     def describe(self, state: ClusterState, now_ns: int) -> dict[str, Any]:
-        """Return the page's data as a JSON object. Lost members come first, and open incidents before the latest.
+        """Return the page's data as a JSON object. Open incidents come before the latest.
 
         `advice` has the steps for each of `incidents`. While `is_reading`, older incidents can be missing.
         """
@@ -68,7 +69,7 @@ class Overview:
             self._tasks.start(self._read(self.unread), "reading incidents")
             self.unread, self._is_reading = None, True
         health = assess(state, now_ns)
-        members = sorted(health.members.values(), key=lambda member: (not member.is_lost, member.id))
+        members = sorted(health.members.values(), key=lambda member: member.id)
         lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
         current = _latest_first(lasting.values())[:MAX_INCIDENTS]
         past = [row for key, row in self._rows.items() if key not in lasting][: MAX_INCIDENTS - len(current)]
@@ -152,9 +153,17 @@ def _steps(row: IncidentRow, state: ClusterState) -> _Steps:
 
 
 class WatchedSimulation(SimulatedCluster):
-    """A simulated cluster that also computes its overview, while the web page is open."""
+    """A simulated cluster that also computes its overview."""
 
     _monitor: "_SimulationMonitor | None" = None
+
+    async def run(self) -> None:
+        """Advance the simulation until cancelled. It is always watched, so that a page has its earlier incidents."""
+        async with asyncio.TaskGroup() as group:
+            group.create_task(super().run())
+            while True:
+                await asyncio.sleep(_WATCH_PERIOD_S)
+                self.overview()
 
     def overview(self) -> dict[str, Any]:
         """Return what the web page shows."""
@@ -170,15 +179,11 @@ class _SimulationMonitor:
         self._cluster = cluster
         self._overview = Overview("Demo", "DEMO")
         self._observer = SimulationObserver(cluster, time.time_ns, self._fold)
-        self._state = ClusterState()
+        self._state = ClusterState(now_ns=time.time_ns())
 
     def describe(self) -> dict[str, Any]:
         """Return the page's data. Every node reports its status first."""
         now_ns = time.time_ns()
-        if now_ns - self._state.now_ns > _MAX_IDLE_NS:
-            # No page was open, so what happened meanwhile is unknown.
-            self._state = ClusterState(now_ns=now_ns)
-            self._observer.disconnect()
         for node in self._cluster.members():
             self._observer.send_status(node)
         self._fold(tick(now_ns))

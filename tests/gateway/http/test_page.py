@@ -10,6 +10,7 @@ from typing import Any
 
 import pytest
 
+from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder.overview import WatchedSimulation
@@ -103,7 +104,7 @@ async def test_page_shows_the_cluster_live(cluster: WatchedSimulation, page: Pag
     assert await page.run("document.getElementById('environment').textContent") == "DEMO"
     assert await page.run("document.documentElement.scrollWidth") <= 390, "nothing is wider than the phone"
     await cluster.apply(Stop("node3"))
-    await page.until("document.querySelector('#members li').className === 'lost'")
+    await page.until("document.querySelector('#members li:last-child').className === 'lost'")
     await page.until("document.querySelector('#incidents .open p')?.textContent.startsWith('node3 is ')")
     await page.until("!!document.querySelector('#incidents .open details[open] .step')")
     assert await page.run("document.documentElement.scrollWidth") <= 390, "also with the advice"
@@ -260,3 +261,16 @@ async def test_rejected_token_is_renewed_at_a_reconnect(page: Page) -> None:
     await page.run("{ const real = fetch; fetch = (path) => (fetch = real, real(path)); }")  # once without the token
     await page.run(LET_A_MINUTE_PASS)
     await page.until(f"sessionStorage.getItem('helios-refresh-token') !== '{before}' && {IS_LIVE}")
+
+
+async def test_demo_is_watched_before_a_page_is_open(
+    cluster: WatchedSimulation, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    seen, overview = asyncio.Queue[dict[str, Any]](), cluster.overview
+    monkeypatch.setattr(cluster, "overview", lambda: seen.put_nowait(overview()))
+    async with in_background(cluster.run(), "cluster"):
+        await seen.get()
+        await cluster.apply(Stop("node3"))
+        while not (incidents := (await seen.get())["incidents"]):
+            pass
+    assert "node3" in incidents[0]["text"]

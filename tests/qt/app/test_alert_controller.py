@@ -92,7 +92,7 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
     recover(live)
     window.commands["events.incidents"].trigger()  # those of the other cluster
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (1, 0)
-    assert window.clusters.menu(window, window.commands, [], DARK).actions()[0].text().endswith(", 1 new incident")
+    assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", 1 new incident")
     desk.host.show(opened)
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (0, 1)
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"

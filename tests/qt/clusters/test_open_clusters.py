@@ -10,12 +10,11 @@ from tests.qt.window.test_all_clusters import window as window  # noqa: PLC0414 
 async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(
     window: MainWindow, host: FakeHost
 ) -> None:
-    menu = window.clusters.menu(window, window.commands, window.menuBar().actions(), DARK)
+    menu = window.clusters.menu(window, window.commands, DARK)
     texts = [action.text() for action in menu.actions() if not action.isSeparator()]
     assert texts[0] == "shop-prod\tHealthy"
     assert texts[1].startswith("shop-etcd\t")
     assert "staging\thttps://s.example.com" in texts
-    assert texts[-4:] == ["&Cluster", "&View", "&Go", "&Help"]
     menu.actions()[1].trigger()
     assert host.asked == [("show", host.opened[1])]
 

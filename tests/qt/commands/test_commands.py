@@ -108,24 +108,16 @@ def test_unavailable_action_is_disabled_with_a_reason(scene: CommandsScene) -> N
 
 
 def test_a_title_says_what_the_action_does_now(scene: CommandsScene) -> None:
-    assert scene.commands["one.hold"].text() == "&Hold\tSpace"
+    assert scene.commands["one.hold"].text() == "&Hold"
     scene.commands.set_context(REPLAY)
-    assert scene.commands["one.hold"].text() == "&Play\tSpace"
-    assert scene.commands["one.next"].text() == "&Next\t→"
+    assert scene.commands["one.hold"].text() == "&Play"
     assert plain_title(scene.actions[4].title) == "Bells & whistles…"
 
 
-def test_plain_keys_belong_to_the_control_that_can_use_them(scene: CommandsScene) -> None:
+def test_plain_key_belongs_to_a_field_that_has_the_focus(scene: CommandsScene) -> None:
     scene.commands.set_context(REPLAY)
-    assert press(scene, scene.window, Qt.Key.Key_Space) == ["hold"]
-    assert press(scene, scene.table, Qt.Key.Key_Space) == ["hold"]
-    assert press(scene, scene.button, Qt.Key.Key_Space) == []
-    assert press(scene, scene.button, Qt.Key.Key_L) == ["live"]
     assert press(scene, scene.table, Qt.Key.Key_L) == ["live"]
-    assert press(scene, scene.button, Qt.Key.Key_Right) == ["next"]
-    assert press(scene, scene.table, Qt.Key.Key_Right) == []
-    for key in (Qt.Key.Key_Space, Qt.Key.Key_L, Qt.Key.Key_Right):
-        assert press(scene, scene.field, key) == []
+    assert press(scene, scene.field, Qt.Key.Key_L) == []
 
 
 def test_shortcut_of_a_disabled_action_does_nothing(scene: CommandsScene) -> None:

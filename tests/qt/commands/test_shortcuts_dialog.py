@@ -18,4 +18,16 @@ def test_actions_with_keys_are_listed_by_menu(qtbot: QtBot) -> None:
     qtbot.addWidget(window)
     dialog = ShortcutsDialog(Commands(window, (FIND, DEMO, HOLD, BARE)), window)
     texts = [label.text() for label in dialog.findChildren(QLabel) if label is not dialog.title]
-    assert texts == ["Cluster", "Try the demo", "Ctrl+D", "View", "Hold", "Space", "Go", "Find", "Ctrl+F", "Help"]
+    assert texts == [
+        "File",
+        "View",
+        "Hold",
+        "Space",
+        "Cluster",
+        "Try the demo",
+        "Ctrl+D",
+        "Go",
+        "Find",
+        "Ctrl+F",
+        "Help",
+    ]

@@ -68,7 +68,7 @@ async def noted(window: MainWindow, text: str, until: Until) -> None:
     """Press B, and save the bookmark with this text."""
     window.activateWindow()  # which the offscreen platform does not do by itself when a dialog closes
     await until(window.isActiveWindow)
-    QTest.keyClick(window, Qt.Key.Key_B)
+    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
     dialog = await asked(window, until)
     dialog.edit.setPlainText(text)
     QTest.keyClick(dialog.edit, Qt.Key.Key_Return)
@@ -85,7 +85,7 @@ async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, sto
 async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, story: Story, until: Until) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
     window.panels.timeline.event_activated.emit(number)
-    QTest.keyClick(window, Qt.Key.Key_B)
+    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
     dialog = await asked(window, until)
     assert "node1" in dialog.on.text()
     dialog.edit.setPlainText("Here\nit began")
@@ -125,7 +125,7 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
 
 
 async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story, until: Until) -> None:
-    QTest.keyClick(window, Qt.Key.Key_B)
+    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
     dialog = await asked(window, until)
     dialog.reject()
     await until(lambda: not window.findChildren(NoteDialog))
@@ -177,7 +177,7 @@ async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindo
 
 async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> None:
     window.show_monitor(Story().monitor)
-    QTest.keyClick(window, Qt.Key.Key_B)
+    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
     await until(window.panels.banner.isVisible)
     assert "nothing is recorded" in window.panels.banner.text
 

@@ -107,7 +107,7 @@ async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow
 async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story, until: Until, way: str) -> None:
     match way:
         case "key":
-            QTest.keyClick(replaying, Qt.Key.Key_L)
+            QTest.keyClick(replaying, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
         case "button":
             assert replaying.panels.header.pause.text() == "Go live"
             replaying.panels.header.pause.click()
@@ -126,7 +126,7 @@ async def test_going_live_cancels_a_replay_that_is_being_opened(
     opened = watch_opening(monkeypatch)
     window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
-    QTest.keyClick(window, Qt.Key.Key_L)
+    QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     opened.may_end.set()
     await until(lambda: opened.closed == 1)
     assert window.shown is story.monitor
@@ -171,7 +171,7 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
     assert is_at(window, story.now_ns - 30 * NS)
     window.panels.charts.event_activated.emit(elected)
     await until(lambda: chosen() == (elected, "leader_change"))
-    QTest.keyClick(window, Qt.Key.Key_L)
+    QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     await until(lambda: chosen() == (elected, "leader_change"))
     assert window.shown is story.monitor
     assert not window.view.is_paused
@@ -195,7 +195,7 @@ async def test_a_recording_without_anything_live_is_closed_instead(
     await replay_of(window).seek(2**62)
     window.pacer.refresh()
     assert not play.isEnabled()
-    QTest.keyClick(window, Qt.Key.Key_L)
+    QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     assert window.pages.currentWidget() is window.start_page
     assert window.shown is None
 
@@ -255,17 +255,17 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: S
 @pytest.mark.slow
 async def test_space_plays_and_pauses_and_arrows_step_from_event_to_event(replaying: MainWindow, until: Until) -> None:
     replay = replay_of(replaying)
-    QTest.keyClick(replaying, Qt.Key.Key_Space)
+    QTest.keyClick(replaying, Qt.Key.Key_P, Qt.KeyboardModifier.ControlModifier)
     assert is_playing(replaying)
     before_ns = replay.now_ns()
     await until(lambda: replay.now_ns() > before_ns)
-    QTest.keyClick(replaying, Qt.Key.Key_Space)
+    QTest.keyClick(replaying, Qt.Key.Key_P, Qt.KeyboardModifier.ControlModifier)
     assert not is_playing(replaying)
     at_ns = replay.now_ns()
-    QTest.keyClick(replaying, Qt.Key.Key_Right)
+    QTest.keyClick(replaying, Qt.Key.Key_Right, Qt.KeyboardModifier.AltModifier)
     await until(lambda: replay.now_ns() > at_ns)
     forward_ns = replay.now_ns()
-    QTest.keyClick(replaying, Qt.Key.Key_Left)
+    QTest.keyClick(replaying, Qt.Key.Key_Left, Qt.KeyboardModifier.AltModifier)
     await until(lambda: replay.now_ns() < forward_ns)
     assert replay.now_ns() <= at_ns
 

@@ -41,9 +41,9 @@ async def test_keys_lead_to_incidents_and_to_the_filter(window: MainWindow, live
     first = live.monitor.log.end
     live.monitor.log.extend([incident(10), incident(10, until_s=12), incident(60), incident(60, until_s=61)])
     window.pacer.refresh()
-    QTest.keyClick(window, Qt.Key.Key_E)
+    QTest.keyClick(window, Qt.Key.Key_G, Qt.KeyboardModifier.ControlModifier)
     assert window.panels.selected == first + 2
-    QTest.keyClick(window, Qt.Key.Key_E, Qt.KeyboardModifier.ShiftModifier)
+    QTest.keyClick(window, Qt.Key.Key_G, Qt.KeyboardModifier.ControlModifier | Qt.KeyboardModifier.ShiftModifier)
     assert window.panels.selected == first
     QTest.keyClick(window, Qt.Key.Key_F, Qt.KeyboardModifier.ControlModifier)
     assert window.panels.timeline.header.search.isVisible()

@@ -9,7 +9,15 @@ from pytestqt.qtbot import QtBot
 
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.window.layout import MAX_GRAPH, MIN_GRAPH, MIN_ROWS, ROWS_WITH_ADDED_GRAPH, share_height
+from helios_desktop.qt.window.layout import (
+    MAX_GRAPH,
+    MIN_GRAPH,
+    MIN_ROWS,
+    ROWS_WITH_ADDED_GRAPH,
+    fit_graphs,
+    graphs_px,
+    share_height,
+)
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story
@@ -24,20 +32,22 @@ def test_every_part_has_its_least_height_or_is_left_out(room: int, graphs: int, 
     assert 0 <= heights.graphs <= graphs
     if heights.graphs:
         assert MIN_GRAPH <= heights.graph <= MAX_GRAPH
-        assert heights.timeline >= (ROWS_WITH_ADDED_GRAPH if heights.graphs == 3 else MIN_ROWS) * measures.row
-    assert heights.timeline >= 0
+        assert room - graphs_px(*heights) >= (ROWS_WITH_ADDED_GRAPH if heights.graphs == 3 else MIN_ROWS) * measures.row
+    fitted = fit_graphs(room, graphs)
+    assert not fitted.graphs or (fitted.graph >= MIN_GRAPH and graphs_px(*fitted) <= room)
 
 
 def test_the_usual_window_has_two_graphs_and_eight_rows() -> None:
     # 1280 × 800, below the header, three nodes and one lane
-    heights = share_height(800 - 124 - 10 - 74 - 14 - 22 - 10, 2, measures_for(1_280))
+    room = 800 - 24 - 124 - 10 - 74 - 14 - 22
+    heights = share_height(room, 2, measures_for(1_280))
     assert heights.graphs == 2
-    assert heights.timeline >= 32 + 8 * 26
+    assert room - graphs_px(*heights) >= 32 + 8 * 26
 
 
 def test_graphs_of_an_incident_get_the_height_of_a_large_window() -> None:
     measures = measures_for(1_920)
-    assert share_height(820, 2, measures, is_incident=True).timeline < 8 * measures.row
+    assert 820 - graphs_px(*share_height(820, 2, measures, is_incident=True)) < 8 * measures.row
 
 
 @pytest.mark.slow
@@ -53,7 +63,9 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     qtbot.addWidget(window)
     window.show_monitor(live.monitor)
     window.show()
-    graphs, timeline = window.panels.charts, window.panels.timeline
+    graphs, timeline = window.panels.charts.parentWidget(), window.panels.timeline.parentWidget()
+    assert graphs is not None
+    assert timeline is not None
     window.resize(2_560, 1_000)
     await until(lambda: timeline.geometry().right() < graphs.x() and timeline.y() == graphs.y())
     window.resize(1_280, 1_000)

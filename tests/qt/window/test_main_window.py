@@ -264,14 +264,14 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
 
 
 async def test_space_pauses_and_l_goes_back_to_live(watching: MainWindow, live: Story) -> None:
-    QTest.keyClick(watching, Qt.Key.Key_Space)
+    QTest.keyClick(watching, Qt.Key.Key_P, Qt.KeyboardModifier.ControlModifier)
     assert watching.panels.header.pause.text() == "Go live"
     live.now_s += 10
     for node in ("node1", "node2", "node3"):
         live.status(node, leader="node2", term=5)
     watching.pacer.refresh()
     assert watching.panels.nodes.tiles["node1"].tile.state == "Leader"
-    QTest.keyClick(watching, Qt.Key.Key_L)
+    QTest.keyClick(watching, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     assert not watching.view.is_paused
     assert watching.panels.nodes.tiles["node2"].tile.state == "Leader"
 
@@ -451,7 +451,7 @@ async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
 async def test_actions_have_unique_ids_and_unique_canonical_shortcuts(window: MainWindow) -> None:
     actions = list(window.commands)
     assert len({action.id for action in actions}) == len(actions) > 30
-    keys = [action.keys for action in actions if action.keys]
+    keys = [keys for action in actions if action.keys for keys in action.keys.split("; ")]
     assert len(keys) == len(set(keys)) > 10
     assert keys == [QKeySequence(one).toString(QKeySequence.SequenceFormat.PortableText) for one in keys]
 
@@ -475,14 +475,14 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     offered = {entry.id for entry in entries}
     assert offered > {"node.node1", "cluster.saved.p1"} | {action.id for action in watching.commands} - {"palette.open"}
     assert entries[0].id == "view.hold"  # what Enter by chance would do
-    assert next(one.keys for one in entries if one.id == "view.live") == "L"
+    assert next(one.keys for one in entries if one.id == "view.live") == "Ctrl+L"
     QTest.keyClicks(palette.field, "node2")
     QTest.keyClick(palette.field, Qt.Key.Key_Return)
     assert watching.view.node == "node2"
     assert "node.node2" in settings.value("palette/recent")
 
 
-async def test_question_mark_shows_the_shortcuts(window: MainWindow) -> None:
+async def test_ctrl_slash_shows_the_shortcuts(window: MainWindow) -> None:
     QTest.keyClicks(window, "?")
     (sheet,) = window.findChildren(ShortcutsDialog)
     assert sheet.isVisible()

@@ -1,7 +1,6 @@
 """What belongs to one cluster stays there, and the palette and the menus find everything once."""
 
 import pytest
-from PySide6.QtWidgets import QMenu
 
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.palette_entries import Titles, action_entries
@@ -40,15 +39,3 @@ async def test_palette_finds_the_words_of_the_guide(watching: MainWindow, word: 
     entries = [entry for entry in action_entries(watching.commands) if not entry.disabled_reason]
     found = Titles([(entry.title, entry.synonyms) for entry in entries]).find(word)
     assert action in [entries[match.title_index].id for match in found[:3]]
-
-
-async def test_menu_of_the_cluster_repeats_no_entry(watching: MainWindow) -> None:
-    def titles(menu: QMenu) -> list[str]:
-        submenus = [submenu for action in menu.actions() if isinstance(submenu := action.menu(), QMenu)]
-        own = [action.text() for action in menu.actions() if action.text() and action.menu() is None]
-        return own + [title for submenu in submenus for title in titles(submenu)]
-
-    menus = watching.menuBar().actions()
-    found = titles(watching.clusters.menu(watching, watching.commands, menus, watching.view.theme))
-    assert len(found) == len(set(found))
-    assert watching.commands["program.quit"].text() in found

@@ -3,11 +3,10 @@
 from collections.abc import AsyncIterator
 
 import pytest
-from PySide6.QtCore import QPoint, QSettings, Qt
+from PySide6.QtCore import QSettings, Qt
 from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QApplication, QWidget
+from PySide6.QtWidgets import QApplication
 
-from helios_desktop.qt.commands.commands import is_taken
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import MIN_PX
@@ -83,9 +82,7 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Sto
     header, side = window.panels.header, window.panels.side
     header.why.click()
     assert (side.is_open("why"), header.why.isHidden()) == (True, True)
-    # The text can have the focus, and leaves letters to the window.
     side.setFocus()
-    assert not is_taken("W", window.panels.why.text)
     QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
     assert (side.isHidden(), header.why.isHidden()) == (True, False)
 
@@ -98,21 +95,6 @@ async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
     assert window.panels.side.isHidden()
     window.show_monitor(None)
     assert window.panels.faults.isHidden()
-
-
-async def test_width_is_dragged_and_kept(window: MainWindow, settings: QSettings) -> None:
-    side = window.panels.side
-    side.open("inspector")
-    before = side.width()
-    edge = side.childAt(QPoint(1, 300))
-    assert isinstance(edge, QWidget)
-    QTest.mousePress(edge, Qt.MouseButton.LeftButton, pos=QPoint(2, 300))
-    QTest.mouseMove(edge, QPoint(52, 300))
-    assert side.width() < before
-    width = side.width()
-    side.open("demo")
-    side.open("inspector")
-    assert (side.width(), settings.value("inspector/width", 0, int)) == (width, width)
 
 
 async def test_escape_closes_the_panel_wherever_the_focus_is(window: MainWindow) -> None:

@@ -24,7 +24,7 @@ _KEYS: Final = (
     *(Qt.Key.Key_Tab, Qt.Key.Key_Backtab, Qt.Key.Key_Return, Qt.Key.Key_Escape, Qt.Key.Key_Space, Qt.Key.Key_Delete),
     *(Qt.Key.Key_Up, Qt.Key.Key_Down, Qt.Key.Key_Left, Qt.Key.Key_Right, Qt.Key.Key_Home, Qt.Key.Key_End),
     *(Qt.Key.Key_PageUp, Qt.Key.Key_PageDown, Qt.Key.Key_F2, Qt.Key.Key_F5, Qt.Key.Key_L, Qt.Key.Key_E, Qt.Key.Key_B),
-    *(Qt.Key.Key_W, Qt.Key.Key_Question, Qt.Key.Key_BracketLeft, Qt.Key.Key_BracketRight),
+    *(Qt.Key.Key_W, Qt.Key.Key_P, Qt.Key.Key_G, Qt.Key.Key_I, Qt.Key.Key_BracketLeft, Qt.Key.Key_BracketRight),
 )
 _MODIFIERS: Final = (
     *(Qt.KeyboardModifier.NoModifier,) * 6,
@@ -225,7 +225,7 @@ class Hand:
     def _press(self, window: MainWindow) -> None:
         key, modifiers = self._rng.choice(_KEYS), self._rng.choice(_MODIFIERS)
         if modifiers is Qt.KeyboardModifier.ControlModifier and key is Qt.Key.Key_W:
-            modifiers = Qt.KeyboardModifier.NoModifier  # closes the window
+            modifiers = Qt.KeyboardModifier.NoModifier  # closes the cluster
         to = QApplication.activePopupWidget() or QApplication.focusWidget() or window
         self._say(f"{key.name} {modifiers.name} to {_name(to)}")
         QTest.keyClick(to, key, modifiers)

@@ -350,7 +350,7 @@ class HeliosSession:
                     token = await gateway.refresh(refresh_token)
         except CallError as error:
             cause, detail = error.failure.cause, error.failure.detail
-            _log.warning("%s: authentication failed (cause: %s) %s", self._name, cause, detail)
+            _log.warning("%s: cannot log in (cause: %s) %s", self._name, cause, detail)
             self._add_input(LoginFailed(request.number, error.failure))
         else:
             _log.info("%s: authentication succeeded", self._name)

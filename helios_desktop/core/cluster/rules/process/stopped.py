@@ -64,7 +64,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         if change.node in facts.members and not facts.evidence.has_joined(change.node, facts.now_ns - change.after_ns):
             text = f"{change.node} was restarted."
             restart = observers[change.node].report.restart if change.node in observers else None
-            shown = f"{change.node} has a new process. Its uptime was reset."
+            shown = f"{change.node} has restarted. Its uptime was reset."
             clue = Clue(
                 kind="stopped:note", node=change.node, text=shown, message=restart.observation if restart else None
             )

@@ -1,0 +1,75 @@
+"""The window behaves like other desktop programs: menus, help, keys and splitters."""
+
+import string
+from dataclasses import replace
+
+from PySide6.QtCore import QPoint, Qt, QUrl
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QDialog, QMessageBox, QSplitter
+
+from helios_desktop.core.system.version import program_version
+from helios_desktop.qt.commands.help_dialogs import DocsDialog
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.recordings import Until
+from tests.qt.scene import Story
+from tests.qt.window.test_main_window import watching, window
+
+__all__ = ["watching", "window"]
+
+
+def drag(splitter: QSplitter, by: QPoint) -> None:
+    handle = splitter.handle(1)
+    QTest.mousePress(handle, Qt.MouseButton.LeftButton)
+    QTest.mouseMove(handle, handle.rect().center() + by)
+    QTest.mouseRelease(handle, Qt.MouseButton.LeftButton)
+
+
+async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> None:
+    assert watching.menuBar().isVisible()
+    watching.commands["help.docs"].trigger()
+    (docs,) = watching.findChildren(DocsDialog)
+    assert "demo" in docs.text.toPlainText()
+    docs.text.setSource(docs.text.source().resolved(QUrl("explanation/incidents.md")))
+    assert docs.pages.currentItem().text() == "Incidents and alerts"
+    watching.commands["help.about"].trigger()
+    assert [box.text() for box in watching.findChildren(QMessageBox)] == [f"Helios Desktop {program_version()}"]
+
+
+async def test_typing_text_outside_a_field_does_nothing(watching: MainWindow) -> None:
+    for letter in f"{string.ascii_letters} ?":
+        QTest.keyClicks(watching, letter)
+        assert not watching.view.is_paused
+        assert watching.panels.side.isHidden()
+    assert not any(dialog.isVisible() for dialog in watching.findChildren(QDialog))
+
+
+async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindow, until: Until) -> None:
+    panels = watching.panels
+    watching.pacer.refresh()
+    graphs_px, lists_px = panels.splitter.sizes()
+    drag(panels.splitter, QPoint(0, -100))
+    panels.side.open("inspector")
+    assert panels.splitter.sizes()[1] > lists_px + 90
+    await until(lambda: panels.charts.height() < graphs_px - 90)
+    watching.commands["window.reset"].trigger()
+    assert panels.splitter.sizes()[1] < lists_px + 50
+
+
+async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWindow, until: Until) -> None:
+    side = watching.panels.side
+    side.open("inspector")
+    await until(side.splitter.handle(1).isVisible)
+    before = side.width()
+    drag(side.splitter, QPoint(50, 0))
+    side.open("demo")
+    side.open("inspector")
+    assert side.width() == before - 50
+
+
+async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: Story) -> None:
+    live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
+    watching.show_monitor(live.monitor)
+    watching.show_all_clusters()
+    assert watching.panels.banner.text == ""
+    watching.show_page()
+    assert watching.panels.banner.text == "About this cluster."

@@ -1,0 +1,119 @@
+"""The animation of the README: the real program on its demo, operated by clicks. ImageMagick joins the frames."""
+
+import asyncio
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+from typing import Final
+
+from PySide6.QtCore import QPoint, QSettings, Qt
+from PySide6.QtGui import QColor, QPainter, QPen
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication, QWidget
+
+from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.qt import loop
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import SessionFile, SessionRestore
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import DARK, load_fonts
+from helios_desktop.qt.timeline.export_dialog import ExportDialog
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_desktop.qt.window.subscriptions import TopicSwitch
+from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.tools.pictures import until
+
+_FRAME_S: Final = 0.8
+_SCREEN: Final = Path(__file__).parents[1] / "screen.json"
+
+
+class Camera:
+    """Saves the window, with its popovers and dialogs, as `frames`."""
+
+    def __init__(self, window: MainWindow, folder: Path) -> None:
+        self._window, self._folder = window, folder
+        self.frames: list[Path] = []
+
+    async def watch(self, frames: int, pointer: QPoint | None = None) -> None:
+        """Take frames in real time. `pointer` is a position on the screen, which gets a ring."""
+        window = self._window
+        for _frame in range(frames):
+            await asyncio.sleep(_FRAME_S)
+            picture = window.grab()
+            with QPainter(picture) as painter:
+                for other in QApplication.topLevelWidgets():
+                    if other.isVisible() and other is not window:
+                        painter.drawPixmap(window.mapFromGlobal(other.mapToGlobal(QPoint())), other.grab())
+                if pointer is not None:
+                    painter.setRenderHint(QPainter.RenderHint.Antialiasing)
+                    painter.setPen(QPen(QColor(DARK.accent), 4))
+                    painter.drawEllipse(window.mapFromGlobal(pointer), 20, 20)
+            self.frames.append(self._folder / f"{len(self.frames)}.png")
+            picture.save(str(self.frames[-1]))
+
+    async def click(self, widget: QWidget, frames: int) -> None:
+        """Point at a widget, click it, and watch what follows."""
+        await self.watch(1, widget.mapToGlobal(widget.rect().center()))
+        QTest.mouseClick(widget, Qt.MouseButton.LeftButton)
+        await self.watch(frames)
+
+
+async def _act(window: MainWindow, camera: Camera) -> None:
+    panels, header = window.panels, window.panels.header
+    window.start_page.demo.click()
+    await until(lambda: header.headline.text == "Healthy" and bool(panels.charts.graphs))
+    await asyncio.sleep(_FRAME_S)
+    await camera.watch(2)
+    await camera.click(panels.demo.leader, 7)
+    await until(header.why.isVisible)
+    await camera.click(header.why, 5)
+    await camera.click(header.subscriptions, 1)
+    await camera.click(next(row for row in window.findChildren(TopicSwitch) if row.accessibleName() == "Latency"), 3)
+    header.subscriptions.popover.close()
+    await camera.click(panels.timeline.header.export, 0)
+    await until(lambda: bool(window.findChildren(ExportDialog)))
+    (dialog,) = window.findChildren(ExportDialog)
+    dialog.path.setText(f"~/{Path(dialog.path.text()).name}")
+    await until(dialog.write.isEnabled)
+    await camera.watch(2)
+    await camera.click(dialog.write, 3)
+
+
+def main(target: str) -> int:
+    """Write the animation as a GIF."""
+    if (convert := shutil.which("convert")) is None:
+        sys.exit("The program convert is missing. Install ImageMagick.")
+    with tempfile.TemporaryDirectory(prefix="helios-") as home:
+        os.environ.update(QT_QPA_PLATFORM=f"offscreen:configfile={_SCREEN}", HOME=home)
+        app, folder, frames = QApplication(["helios-desktop"]), Path(home), list[Path]()
+        load_fonts()
+
+        async def run() -> int:
+            saved, secrets = SavedClusters(folder), Secrets(lambda: None)
+            program = Program(DemoOptions(seed=1), make_clock(), saved, secrets, journals=folder, scratch=folder)
+            session = SessionRestore(program, SessionFile(folder / "session.json"))
+            settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)
+            host = WindowHost(app, program, session, settings, LiveSettings(SettingsFile(folder)), DARK)
+            host.window.show()
+            camera = Camera(host.window, folder)
+            try:
+                await _act(host.window, camera)
+            finally:
+                await host.shut_down()
+                await program.fleet.end()
+            frames.extend(camera.frames)
+            return 0
+
+        options = ("-delay", str(round(_FRAME_S * 100)), "+dither")
+        return loop.run(run, app) or subprocess.call([convert, *options, *frames, "-layers", "Optimize", target])
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1]))
