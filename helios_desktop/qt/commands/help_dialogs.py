@@ -37,9 +37,12 @@ class DocsDialog(QDialog):
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         paths = [path for pattern in _PAGES for path in sorted(_docs_folder().glob(pattern))]
         self._urls = [QUrl.fromLocalFile(path) for path in paths]
-        self.pages, self.text = QListWidget(spacing=2), _Page(openExternalLinks=True)
+        self.pages, self.text = QListWidget(spacing=2, wordWrap=True), _Page(openExternalLinks=True)
         self.pages.setAccessibleName("Pages")
         self.text.setAccessibleName("Page")
+        # Qt separates the paragraphs of Markdown only if the font's size is in points.
+        self.text.setStyleSheet(f"font-size: {self.fontInfo().pointSize() + 1}pt")
+        self.text.ensurePolished()
         self.pages.addItems([_title(path) for path in paths])
         row = QHBoxLayout(self)
         row.addWidget(self.pages, 1)

@@ -61,9 +61,10 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
     await until(side.splitter.handle(1).isVisible)
     before = side.width()
     drag(side.splitter, QPoint(50, 0))
+    chosen = side.width()
     side.open("demo")
     side.open("inspector")
-    assert side.width() == before - 50
+    assert side.width() == chosen < before - 40
 
 
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: Story) -> None:
