@@ -37,7 +37,9 @@ class DocsDialog(QDialog):
         self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
         paths = [path for pattern in _PAGES for path in sorted(_docs_folder().glob(pattern))]
         self._urls = [QUrl.fromLocalFile(path) for path in paths]
-        self.pages, self.text = QListWidget(spacing=2, wordWrap=True), _Page(openExternalLinks=True)
+        self.pages, self.text = QListWidget(), _Page(openExternalLinks=True)
+        self.pages.setWordWrap(True)
+        self.pages.setSpacing(2)
         self.pages.setAccessibleName("Pages")
         self.text.setAccessibleName("Page")
         # Qt separates the paragraphs of Markdown only if the font's size is in points.

@@ -96,6 +96,7 @@ class SidePanel(QFrame):
         self.setMaximumWidth(width if most < MIN_PX else most)
         chosen = int(str(self._settings.value(_SETTING, measures_for(width).inspector, int)))
         own = MIN_PX if isinstance(self._stack.currentWidget(), DemoPanel) else max(MIN_PX, min(chosen, most))
+        self.splitter.refresh()  # shows the handle now, so that the graphs are resized only once
         self.splitter.setSizes([width - own - self.splitter.handleWidth(), own])
 
     def hideEvent(self, event: QHideEvent) -> None:
