@@ -83,7 +83,7 @@ async def _act(window: MainWindow, camera: Camera) -> None:
     dialog.path.setText(f"~/{Path(dialog.path.text()).name}")
     await until(dialog.write.isEnabled)
     await camera.watch(2)
-    await camera.click(dialog.write, 3)
+    await camera.click(dialog.write, 0)
 
 
 def main(target: str) -> int:

@@ -361,7 +361,7 @@ def test_events_of_an_incident_are_said_once_and_only_below_it(timeline: Inciden
 
 def test_incident_without_events_lists_the_moments_of_its_story(timeline: Incidents) -> None:
     timeline.add(incident(10, until_s=51))
-    assert timeline.lines(0) == ["node1 lost contact around this time", "node1 took part again (or earlier)"]
+    assert timeline.lines(0) == ["node1 lost contact around this time", "node1 took part again around this time"]
     assert timeline.model.number_at(timeline.model.index(1, 0, timeline.model.index(0, 0))) == 0
 
 
