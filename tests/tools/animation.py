@@ -97,7 +97,9 @@ def main(target: str) -> int:
 
         async def run() -> int:
             saved, secrets = SavedClusters(folder), Secrets(lambda: None)
-            program = Program(DemoOptions(seed=1), make_clock(), saved, secrets, journals=folder, scratch=folder)
+            program = Program(
+                DemoOptions(seed=1, has_past=True), make_clock(), saved, secrets, journals=folder, scratch=folder
+            )
             session = SessionRestore(program, SessionFile(folder / "session.json"))
             settings = QSettings(f"{home}/window.ini", QSettings.Format.IniFormat)
             host = WindowHost(app, program, session, settings, LiveSettings(SettingsFile(folder)), DARK)

@@ -23,7 +23,7 @@ MORE_ROWS: Final = 10
 INCIDENT_ROWS: Final = 6
 _GOOD_GRAPH: Final = 110
 """The lists get `MORE_ROWS` before the graphs grow beyond this height."""
-AXIS: Final = 26
+AXIS: Final = 34
 """The time axis, and the space between lanes and graphs."""
 _GAP: Final = 16
 _GRAPH_LIST_FROM_PX: Final = 1_200
