@@ -1,12 +1,10 @@
-"""Reads events and their rows from memory or from the journal, and runs slow queries in a thread."""
+"""Opens the journal for the window, and runs slow queries in a thread."""
 
 import itertools
 import queue
 import sqlite3
 import threading
-import time
-from collections import OrderedDict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from contextlib import suppress
 from enum import IntEnum
 from functools import partial
@@ -15,21 +13,14 @@ from typing import Any, Final, TypeVar
 
 from PySide6.QtCore import QObject, Qt, QTimer, Signal
 
-from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.journal.errors import DamagedError, SchemaError
-from helios_desktop.core.journal.events import JournalRow
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.model.event import Event, summary
 from helios_desktop.core.model.event_filter import PatternError
 from helios_desktop.core.system.threads import giving_way, is_cancelled
 
 T = TypeVar("T")
 FAILURES: Final = (sqlite3.Error, OSError, SchemaError, DamagedError)
 """Errors from reading a file."""
-_WALL_TIME_FACTOR: Final = 5
-BLOCK: Final = 64
-"""About a screen of rows: reading them by key takes less than a millisecond."""
-_MAX_CACHED_ROWS: Final = 2_000
 
 
 class Priority(IntEnum):
@@ -69,22 +60,6 @@ class OpenFile:
         if reader is not None:
             with suppress(sqlite3.Error):
                 reader.close()
-
-
-def at_once(file: OpenFile, query: Callable[[JournalReader], T], within_s: float) -> T | None:
-    """Run a query in this thread. Return None if it takes longer than `within_s`, or fails.
-
-    Most queries take less time than switching to another thread. `within_s` is processor time, so that a busy machine
-    does not run a query twice; with a slow disk it may take `_WALL_TIME_FACTOR` times as long.
-    """
-    until, wall_until = time.thread_time() + within_s, time.perf_counter() + _WALL_TIME_FACTOR * within_s
-    token = is_cancelled.set(lambda: time.thread_time() > until or time.perf_counter() > wall_until)
-    try:
-        return query(file.reader())
-    except FAILURES:
-        return None
-    finally:
-        is_cancelled.reset(token)
 
 
 _Answer = tuple[int, Callable[[Any], None], Any]
@@ -177,90 +152,3 @@ def _raise(error: Exception) -> None:
 
 _CLOSING: Final[set[JournalWorker]] = set()
 """Closed workers whose threads still run. Qt objects must not be destroyed in another thread."""
-
-
-class EventRowCache:
-    """Rows of events from memory (`log`) or the journal (`file`), which use the same numbers. For the window's thread.
-
-    reads_all: the file has all events, also those that the log holds
-    """
-
-    def __init__(self, log: EventLog, file: OpenFile | None, *, reads_all: bool) -> None:
-        self._log = log
-        self._file = file
-        self._reads_all = reads_all
-        self._file_rows: OrderedDict[int, JournalRow | None] = OrderedDict()
-        self._memory_rows: dict[int, tuple[Event, JournalRow]] = {}
-
-    def row(self, number: int, near: Callable[[], Sequence[int]]) -> JournalRow | None:
-        """Return a row; None if it was deleted. `near` returns the numbers of rows to read at the same time."""
-        event = self.in_memory(number)
-        if event is not None:
-            return self._row_of(number, event)
-        if number not in self._file_rows:
-            self._load(near())
-        if number in self._file_rows:
-            self._file_rows.move_to_end(number)
-        return self._file_rows.get(number)
-
-    def event(self, number: int) -> Event | None:
-        """Return the complete event; None if it was deleted."""
-        event = self.in_memory(number)
-        if event is None and self._file is not None:
-            with suppress(*FAILURES):
-                event = self._file.reader().event(number)
-        return event
-
-    def in_memory(self, number: int) -> Event | None:
-        """Return the event if it is in memory."""
-        if self._reads_all:
-            return None
-        try:
-            return self._log[number]
-        except IndexError:
-            return None
-
-    def forget(self) -> None:
-        """Forget all rows from the file."""
-        self._file_rows.clear()
-
-    def forget_missing(self) -> None:
-        """Forget which rows were not found: they may have been written since."""
-        for number in [number for number, row in self._file_rows.items() if row is None]:
-            del self._file_rows[number]
-
-    def _row_of(self, number: int, event: Event) -> JournalRow:
-        # Qt requests a row dozens of times per paint. An event that is updated is replaced by a new object.
-        known = self._memory_rows.get(number)
-        if known is not None and known[0] is event:
-            return known[1]
-        if len(self._memory_rows) >= _MAX_CACHED_ROWS:
-            self._memory_rows.clear()
-        row = row_of(number, event)
-        self._memory_rows[number] = (event, row)
-        return row
-
-    def _load(self, numbers: Sequence[int]) -> None:
-        rows: dict[int, JournalRow] = {}
-        if self._file is not None:
-            with suppress(*FAILURES):
-                rows = self._file.reader().rows(numbers)
-        for number in numbers:
-            self._file_rows[number] = rows.get(number)
-        while len(self._file_rows) > _MAX_CACHED_ROWS:
-            self._file_rows.popitem(last=False)
-
-
-def row_of(number: int, event: Event) -> JournalRow:
-    """Return the row of an event in memory, as the journal would."""
-    return JournalRow(
-        number,
-        event.at_ns,
-        event.type,
-        event.node,
-        event.observer,
-        event.severity,
-        event.is_derived,
-        summary(event),
-        0,
-    )

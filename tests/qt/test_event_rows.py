@@ -1,12 +1,14 @@
 """The journal worker and the open file end cleanly, also if somebody still asks for rows."""
 
+import sqlite3
 import threading
 from pathlib import Path
 
+import pytest
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.qt.event_rows import JournalWorker, OpenFile, Priority, at_once
+from helios_desktop.qt.event_rows import JournalWorker, OpenFile, Priority
 from tests.qt.recorded import Recording
 
 
@@ -37,6 +39,7 @@ def test_worker_closed_during_a_query_is_destroyed_in_the_main_thread(qtbot: QtB
 def test_closed_file_is_not_opened_again(tmp_path: Path) -> None:
     Recording(tmp_path / "a.journal").close()
     file = OpenFile(tmp_path / "a.journal")
-    assert at_once(file, lambda _reader: "read", 60) == "read"
+    file.reader()
     file.close()
-    assert at_once(file, lambda _reader: "read", 60) is None
+    with pytest.raises(sqlite3.ProgrammingError):
+        file.reader()

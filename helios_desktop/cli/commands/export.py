@@ -82,8 +82,9 @@ export_options: Final = shared.combined(
     "--format",
     "file_format",
     type=click.Choice([kind.value for kind in Format]),
-    help="events (JSON Lines), csv, log (plain lines, as the Go client logs them), or frames (the received messages, "
-    "unchanged, including periodic ones). By default csv or log if the file name ends so, otherwise events.",
+    help="events (JSON Lines), csv, md (a Markdown table), log (plain lines, as the Go client logs them), or frames "
+    "(the received messages, unchanged, including periodic ones). "
+    "By default csv, md or log if the file name ends so, otherwise events.",
 )
 @shared.periodic
 @export_options

@@ -3,16 +3,15 @@
 import csv
 import io
 import re
-from collections.abc import Callable, Iterable
-from datetime import UTC, datetime, tzinfo
-from typing import Any, Final, NamedTuple
+from collections.abc import Iterable
+from datetime import tzinfo
+from typing import Final
 
 import msgspec
 
 from helios_desktop.core.export.event_json import event_data
-from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.export.timeline_row import TimelineRow
 from helios_desktop.core.model.formatting import plain_numbers
-from helios_desktop.core.model.timestamps import NS
 
 BYTE_ORDER_MARK: Final = "\ufeff"
 """The start of a CSV file. Without it, Excel does not read UTF-8."""
@@ -26,29 +25,18 @@ _MAX_CELL_LENGTH: Final = 32_767
 """Excel splits a row that has a longer cell."""
 
 
-class _Row(NamedTuple):
-    """An event, its time of receipt as RFC 3339 in the zone of the export, and its `event_data`."""
-
-    event: Event
-    received_at: str
-    data: Any
-    extra: dict[str, Any]
-
-
-CSV_COLUMNS: Final[dict[str, Callable[[_Row], str]]] = {
-    "time": lambda row: row.received_at[:19].replace("T", " "),  # in a format that every spreadsheet recognises
-    "timestamp": lambda row: row.event.timestamp or row.received_at,
-    "received_at": lambda row: row.received_at,
-    "reported_by": lambda row: _as_text(row.event.observer),
-    "node": lambda row: _as_text(row.event.node),
-    "type": lambda row: _as_text(row.event.type),
-    "severity": lambda row: row.event.severity.name.lower(),
-    "derived": lambda row: _as_json(row.event.is_derived),
-    "summary": lambda row: _as_text(plain_numbers(summary(row.event))),
-    "data": lambda row: _as_json(row.data),
-    "extra": lambda row: _as_json(row.extra) if row.extra else "",
-}
-"""The name of each column, and the function that returns its cell."""
+CSV_COLUMNS: Final = (
+    "time",
+    "severity",
+    "node",
+    "type",
+    "summary",
+    "duration",
+    "reported_by",
+    "derived",
+    "data",
+    "extra",
+)
 
 
 def csv_header() -> str:
@@ -56,12 +44,14 @@ def csv_header() -> str:
     return table_line(CSV_COLUMNS)
 
 
-def csv_line(event: Event, zone: tzinfo | None) -> str:
-    """Return the event as a row. A `zone` of None is local time."""
-    seconds, fraction = divmod(event.at_ns, NS)
-    time = datetime.fromtimestamp(seconds, UTC).astimezone(zone).isoformat()
-    row = _Row(event, f"{time[:19]}.{fraction:09d}{'Z' if zone is UTC else time[19:]}", *event_data(event))
-    return table_line(column(row) for column in CSV_COLUMNS.values())
+def csv_line(row: TimelineRow, zone: tzinfo | None) -> str:
+    """Return the cells of `CSV_COLUMNS` as a line. A `zone` of None is local time."""
+    texts = row.subject, row.type, plain_numbers(row.text), plain_numbers(row.duration), row.observer
+    details = "true", "", ""
+    if row.event is not None:
+        data, extra = event_data(row.event)
+        details = _as_json(row.event.is_derived), _as_json(data), _as_json(extra) if extra else ""
+    return table_line((row.time(zone), row.severity.name.lower(), *map(_as_text, texts), *details))
 
 
 def table_line(cells: Iterable[str], delimiter: str = ",") -> str:

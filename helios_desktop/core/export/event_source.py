@@ -16,7 +16,7 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import BATCH, RecordingCounts, Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 
 T = TypeVar("T")
@@ -143,10 +143,10 @@ def _matches(event_filter: EventFilter, matcher: TextMatcher, event: Event) -> b
 
 
 def _observations_of(events: Sequence[Event]) -> list[Observation]:
-    """Return the observation behind each event, without repetitions."""
+    """Return the observation behind each event, without repetitions and ticks."""
     observations: list[Observation] = []
     for event in events:
-        if not observations or event.observation is not observations[-1]:
+        if event.observation.kind is not Kind.TICK and (not observations or event.observation is not observations[-1]):
             observations.append(event.observation)
     return observations
 

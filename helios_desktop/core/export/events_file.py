@@ -5,13 +5,14 @@ written at all.
 """
 
 import re
-from collections.abc import Callable, Iterator
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from datetime import UTC, datetime, tzinfo
 from enum import StrEnum
 from pathlib import Path
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -20,9 +21,13 @@ from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, SourceReader
 from helios_desktop.core.export.meta import gap_warning, meta_record, read_meta
 from helios_desktop.core.export.progress import Job
+from helios_desktop.core.export.timeline_row import MARKDOWN_HEADER, TimelineRow, row_of_event
 from helios_desktop.core.journal.files import RecordingError
+from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
@@ -35,11 +40,9 @@ from helios_desktop.core.system.atomic_file import (
 )
 from helios_desktop.core.system.threads import IsCancelled, Progress
 
-T = TypeVar("T")
-
-
 _GO_ESCAPES: Final = {"<": "\\u003c", ">": "\\u003e", "&": "\\u0026", "\u2028": "\\u2028", "\u2029": "\\u2029"}
 _GO_ESCAPED: Final = re.compile("[<>&\u2028\u2029]")
+_HEADERS: Final = {"csv": csv_header(), "md": MARKDOWN_HEADER}
 _GO_EXPONENT_FROM: Final = 1e21
 
 _encode_sorted: Final = msgspec.json.Encoder(order="sorted").encode
@@ -59,6 +62,7 @@ class Format(StrEnum):
 
     EVENTS = "events"  # JSON Lines, one event per line
     CSV = "csv"  # for spreadsheets
+    MARKDOWN = "md"  # a table for a ticket or a chat
     LOG = "log"  # as the documented Go client logs events
     FRAMES = "frames"  # JSON Lines, one raw observation per line
 
@@ -70,7 +74,12 @@ class Format(StrEnum):
     @property
     def has_zone(self) -> bool:
         """Whether times can be in any time zone. In the other formats they are in UTC."""
-        return self in (Format.CSV, Format.LOG)
+        return self in (Format.CSV, Format.MARKDOWN, Format.LOG)
+
+    @property
+    def header(self) -> str:
+        """The lines that name the columns; "" if the format is not a table."""
+        return _HEADERS.get(self, "")
 
     @property
     def has_meta_line(self) -> bool:
@@ -91,6 +100,7 @@ class ExportRequest:
     zone:           time zone for CSV and log; None for local time
     exported_at_ns: the current time, for the metadata
     is_complete:    False if the export ended before the requested time
+    rows:           what a timeline shows with that filter, to be written instead of the events
     """
 
     format: Format
@@ -98,6 +108,7 @@ class ExportRequest:
     event_filter: EventFilter = EVERYTHING
     zone: tzinfo | None = UTC
     is_complete: bool = True
+    rows: Sequence[TimelineRow] | None = None
 
 
 @dataclass(frozen=True)
@@ -117,15 +128,46 @@ def json_line(value: object) -> str:
     return msgspec.json.encode(value).decode() + "\n"
 
 
-def event_line(event: Event, file_format: Format, zone: tzinfo | None) -> str:
-    """Return one line of the file. A `zone` of None is local time."""
-    match file_format:
-        case Format.CSV:
-            return csv_line(event, zone)
-        case Format.LOG:
-            return log_line(event, zone)
-        case _:
-            return json_line(event_record(event))
+def row_line(row: TimelineRow, file_format: Format, zone: tzinfo | None) -> str:
+    """Return one line of the file; "" for the raw message of a row that has none. A `zone` of None is local time."""
+    event = row.event
+    if file_format.header:
+        return csv_line(row, zone) if file_format is Format.CSV else row.as_markdown(zone)
+    if file_format is Format.FRAMES:
+        return "" if event is None or event.observation.kind is Kind.TICK else frame_line(event.observation)
+    said = {"type": row.type, "severity": row.severity.name.lower(), "summary": plain_numbers(row.text)}
+    if file_format is Format.LOG:
+        return log_line(event, zone) if event else f"{_datetime(row.at_ns, zone):%Y/%m/%d %H:%M:%S} {json_line(said)}"
+    at = format_timestamp(row.at_ns)
+    bare = {"node": None, "timestamp": at, "received_at": at, "reported_by": "", "data": None, "derived": True}
+    return json_line({**(event_record(event) if event else bare), **said})
+
+
+def _line_blocks(reader: SourceReader, request: ExportRequest) -> Iterator[list[str]]:
+    """Yield the lines of the file in blocks, which can be empty."""
+    file_format, zone = request.format, request.zone
+    if request.rows is not None:
+        yield [line for row in request.rows if (line := row_line(row, file_format, zone))]
+    elif file_format is Format.FRAMES:
+        yield from (list(map(frame_line, block)) for block in reader.observations())
+    elif file_format.header:
+        said: dict[object, str] = {}
+        yield from ([row_line(row, file_format, zone) for row in _news(block, said)] for block in reader.events())
+    elif file_format is Format.LOG:
+        yield from ([log_line(event, zone) for event in block] for block in reader.events())
+    else:
+        yield from ([json_line(event_record(event)) for event in block] for block in reader.events())
+
+
+def _news(events: Iterable[Event], said: dict[object, str]) -> Iterator[TimelineRow]:
+    """Yield the rows, except changes of an incident that repeat its last sentence, which is kept in `said`."""
+    for event in events:
+        row = row_of_event(event, {})
+        if isinstance(event.body, Incident):
+            if event.type == "incident_changed" and said.get(event.body.key) == row.text:
+                continue
+            said[event.body.key] = row.text
+        yield row
 
 
 def frame_line(observation: Observation) -> str:
@@ -181,28 +223,16 @@ def _open_source(source: EventSource, event_filter: EventFilter) -> Iterator[Sou
         raise ExportError(str(error)) from None
 
 
-def first_events(source: EventSource, event_filter: EventFilter, limit: int, is_cancelled: IsCancelled) -> list[Event]:
-    """Return at most `limit` events, oldest first, for a preview. Raises `ExportError`."""
-    with _open_source(source, event_filter) as reader:
-        return _first(reader.events(), limit, is_cancelled)
-
-
-def first_observations(
-    source: EventSource, event_filter: EventFilter, limit: int, is_cancelled: IsCancelled
-) -> list[Observation]:
-    """Return at most `limit` observations, oldest first, for a preview. Raises `ExportError`."""
-    with _open_source(source, event_filter) as reader:
-        return _first(reader.observations(), limit, is_cancelled)
-
-
-def _first(blocks: Iterator[list[T]], limit: int, is_cancelled: IsCancelled) -> list[T]:
-    found: list[T] = []
-    for block in blocks:
-        found += block
-        if is_cancelled():
-            raise ExportCancelled
-        if len(found) >= limit:
-            break
+def first_lines(source: EventSource, request: ExportRequest, limit: int, is_cancelled: IsCancelled) -> list[str]:
+    """Return at most `limit` lines of an export, without its header. Raises `ExportError`."""
+    found: list[str] = []
+    with _open_source(source, request.event_filter) as reader:
+        for block in _line_blocks(reader, request):
+            found += block
+            if is_cancelled():
+                raise ExportCancelled
+            if len(found) >= limit:
+                break
     return found[:limit]
 
 
@@ -229,7 +259,7 @@ def write_export(
         check_not_source(path, source.path)
     with _open_source(source, request.event_filter) as reader:
         job = Job(progress, is_cancelled)
-        counts = job.last_count(reader.count_events() if request.format.has_events else reader.count_observations())
+        counts = _count(reader, request, job)
         meta = read_meta(reader, exported_at_ns=request.exported_at_ns, is_complete=request.is_complete)
         try:
             with AtomicFile(path) as target:
@@ -245,15 +275,20 @@ def write_export(
     return Exported(written, gap_warning(meta))
 
 
+def _count(reader: SourceReader, request: ExportRequest, job: Job) -> RecordingCounts:
+    has_events = request.format.has_events
+    if request.rows is None:
+        return job.last_count(reader.count_events() if has_events else reader.count_observations())
+    rows = [row for row in request.rows if has_events or row_line(row, request.format, UTC)]
+    names = Counter(row.event.observation.kind.value if row.event and not has_events else row.type for row in rows)
+    times_ns = [row.at_ns for row in rows]
+    return RecordingCounts(names, min(times_ns, default=None), max(times_ns, default=None))
+
+
 def _write_rows(target: AtomicFile, reader: SourceReader, request: ExportRequest, total: int, job: Job) -> int:
-    if request.format is Format.CSV:
-        target.write(BYTE_ORDER_MARK + csv_header())
-    if request.format.has_events:
-        blocks = ([event_line(event, request.format, request.zone) for event in block] for block in reader.events())
-    else:
-        blocks = ([frame_line(observation) for observation in block] for block in reader.observations())
+    target.write((BYTE_ORDER_MARK if request.format is Format.CSV else "") + request.format.header)
     written = 0
-    for lines in blocks:
+    for lines in _line_blocks(reader, request):
         target.write("".join(lines))
         written += len(lines)
         job.update(written / max(1, total))

@@ -17,7 +17,7 @@ class Job:
 
     def update(self, share: float) -> None:
         """Report the share of the work that is done, from 0 to 1."""
-        self._share = min(1.0, share)
+        self._share = min(1.0, max(self._share, share))
         self.step()
 
     def step(self, _count: int = 0) -> None:

@@ -31,6 +31,9 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.recordings.reprocess import slice_start
 
 MAX_STORY_EVENTS: Final = 10_000
+_SESSIONS_SHARE: Final = 0.2
+_SAMPLES_SHARE: Final = 0.7
+"""Shares of the progress bar."""
 _CHECKPOINTS_AT_ONCE: Final = 5
 """A series keeps only its last samples, and this many checkpoints cannot have more."""
 
@@ -50,8 +53,9 @@ class RecordedRange:
 
     def fill(self, curves: Sequence[Curves], job: Job) -> None:
         """Add the recorded samples to these curves."""
-        for part, tail in self.parts:
-            _read_samples(self.reader, part, tail, curves, job)
+        for at, (part, tail) in enumerate(self.parts):
+            for done in _read_samples(self.reader, part, tail, curves):
+                job.update(_SESSIONS_SHARE + _SAMPLES_SHARE * (at + done) / len(self.parts))
 
 
 @contextmanager
@@ -63,7 +67,7 @@ def read_range(source: Path, since_ns: int | None, until_ns: int | None, job: Jo
         missing = tuple(gap for gap in manifest.gaps if gap.since_ns < span[1] and gap.until_ns > span[0])
         parts = [part for whole in time_slices(reader, Within(*span)) for part in split_at_holes(reader, whole)]
         read = [_read_session(reader, part, span, is_last=part is parts[-1], job=job) for part in parts]
-        job.update(0.85)
+        job.update(_SESSIONS_SHARE)
         summary = report_summary.read_summary([session for session, _tail in read], missing)
         tails = [(part, tail) for part, (_session, tail) in zip(parts, read, strict=True)]
         yield RecordedRange(reader, manifest, span, summary, tails)
@@ -95,7 +99,9 @@ def _read_session(
     for block in Search(reader, wanted).events():
         # Without the raw messages, which need much more memory than the rest.
         found += (replace(event, evidence=(), observation=replace(event.observation, text="")) for event in block)
-        job.step()
+        job.update(
+            _SESSIONS_SHARE * max(0, (found[-1].at_ns if found else part.first_ns) - span[0]) / (span[1] - span[0])
+        )
         if len(found) >= MAX_STORY_EVENTS:
             break
     since_ns = max(span[0], begin.state.now_ns) if part.is_begun else part.first_ns
@@ -126,7 +132,8 @@ def _read_roles(reader: JournalReader, part: TimeSlice, end: ClusterState) -> Ma
             return found
 
 
-def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Sequence[Curves], job: Job) -> None:
+def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: Sequence[Curves]) -> Iterator[float]:
+    """Add the samples of one part to the curves, and yield the share that is done."""
     rows = reader.connection.execute(
         "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
         (part.run.id, part.first_seq, part.last_seq),
@@ -135,7 +142,7 @@ def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: S
         some = rows[first : first + _CHECKPOINTS_AT_ONCE]
         samples = reader.samples(part.run.id, some[-1][0], len(some))
         _add_samples(curves, [with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in samples])
-        job.step()
+        yield (first + len(some)) / len(rows)
     _add_samples(curves, [tail])
 
 

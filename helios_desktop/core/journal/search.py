@@ -10,7 +10,6 @@ from collections import Counter
 from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing
 from dataclasses import dataclass
-from itertools import pairwise
 from operator import attrgetter
 from typing import Final, TypeVar
 
@@ -31,7 +30,7 @@ from helios_desktop.core.model.event_filter import (
     visible_text,
     with_synonyms,
 )
-from helios_desktop.core.model.observation import Observation
+from helios_desktop.core.model.observation import Kind, Observation
 
 T = TypeVar("T")
 BATCH: Final = 250
@@ -67,18 +66,14 @@ class RecordingCounts:
 class SearchPage:
     """Matching events, oldest first, and which events were searched.
 
-    repeats:    whether an event has the same type, node, gateway and summary as the one before it in the page
     first, end: all events with numbers in [first, end) were searched
     is_last:    there are no more events in the direction of the search
-    searched_ns: the time of the last event that was checked, if there are more
     """
 
     numbers: npt.NDArray[np.int64]
-    repeats: npt.NDArray[np.bool_]
     first: int
     end: int
     is_last: bool
-    searched_ns: int | None = None
 
 
 class Search:
@@ -110,6 +105,13 @@ class Search:
             found, stopped_at = self._scan(first, LAST, limit, is_backwards=False)
         end = max(first, self._end) if stopped_at is None else stopped_at.id + 1
         return _page(found, first, end, stopped_at)
+
+    def newest(self, before: int) -> Generator[tuple[int, Event]]:
+        """Yield the matches below `before` with their numbers, newest first. Close it before the reader."""
+        with self._reader.snapshot(), closing(self._candidates(0, before, is_backwards=True)) as candidates:
+            for stored in filter(self._has_text, candidates):
+                if (event := stored.event()) is not None:
+                    yield stored.id, event
 
     def _scan(
         self, first: int, end: int, limit: int, *, is_backwards: bool
@@ -145,7 +147,7 @@ class Search:
         yield RecordingCounts(by_type, self._end_ns(is_backwards=False), self._end_ns(is_backwards=True))
 
     def observations(self) -> Iterator[list[Observation]]:
-        """Yield the observations from the selected gateways and time range, in batches.
+        """Yield the observations from the selected gateways and time range, in batches, without ticks.
 
         If the filter has other conditions, yield only those that reported a matching event.
         """
@@ -160,7 +162,9 @@ class Search:
                 found = (
                     line.observation()
                     for line in reader.lines(chunk)
-                    if chosen.matches_time(line.received_ns) and chosen.matches_names("", line.observer)
+                    if chosen.matches_time(line.received_ns)
+                    and chosen.matches_names("", line.observer)
+                    and line.kind is not Kind.TICK
                 )
                 yield from _batches(found, attrgetter("text"))
             return
@@ -169,7 +173,7 @@ class Search:
         for batch in self._matches():
             numbers.update(stored.seq for stored in batch)
             yield []
-        found = (seen for seq in sorted(numbers) if (seen := reader.observation(seq)) is not None)
+        found = (seen for seq in sorted(numbers) if (seen := reader.observation(seq)) and seen.kind is not Kind.TICK)
         yield from _batches(found, attrgetter("text"))
 
     def count_observations(self) -> Iterator[RecordingCounts]:
@@ -286,19 +290,7 @@ def _batches(items: Iterable[T], text_of: Callable[[T], str]) -> Iterator[list[T
 
 
 def _page(events: Sequence[StoredEvent], first: int, end: int, stopped_at: StoredEvent | None) -> SearchPage:
-    repeats = [
-        (before.type, before.node, before.observer) == (after.type, after.node, after.observer)
-        and before.row().summary == after.row().summary
-        for before, after in pairwise(events)
-    ]
-    return SearchPage(
-        np.array([event.id for event in events], dtype=np.int64),
-        np.array([False, *repeats] if events else [], dtype=np.bool_),
-        first,
-        end,
-        is_last=stopped_at is None,
-        searched_ns=None if stopped_at is None else stopped_at.at_ns,
-    )
+    return SearchPage(np.array([event.id for event in events], dtype=np.int64), first, end, is_last=stopped_at is None)
 
 
 def next_of(search: Search, number: int, step: int) -> int | None:

@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEven
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.export.timeline_row import event_words
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
@@ -31,7 +32,6 @@ from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.recordings.state_at import read_related_events
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.qt.event_rows import row_of
 from helios_desktop.qt.inspector.details_page import (
     DetailLine,
     DetailsPage,
@@ -40,7 +40,6 @@ from helios_desktop.qt.inspector.details_page import (
     section,
     steps,
 )
-from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.wording.connection_text import node_name_of, title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
@@ -136,7 +135,7 @@ class EventDetails(DetailsPage):
             self.title = "Event"
             return paragraph("", "Select an event in the timeline or a marker on a graph to see its details.")
         view = self._view
-        strong, rest = sentence_of(row_of(0, event), {})
+        strong, rest = (part.rstrip(".") for part in event_words(event, {}))
         self.title = strong.rstrip(",.:;")
         name = next((member for member in view.state.members if rest.startswith(member)), "")
         at = time_text(event.at_ns, view.times, digits=3, with_zone=True)
@@ -233,6 +232,6 @@ def _related_line(event: Event, related: RelatedEvent) -> DetailLine:
     """Return a line with the distance in time, such as `+2.1 s`."""
     other = related.event
     offset_ns = other.at_ns - event.at_ns
-    strong, text = sentence_of(row_of(related.number, other), {})
+    strong, text = event_words(other, {})
     text = " ".join(filter(None, (text, _RELATIONS[related.relation])))
     return DetailLine(signed_text(duration_text, offset_ns), strong, text, link=f"{_EVENT}{related.number}")

@@ -2,47 +2,34 @@
 
 import shlex
 from collections.abc import Callable, Iterable, Sequence
+from datetime import UTC
 from functools import partial
 from pathlib import Path
-from typing import Final
 
 from msgspec.structs import replace
-from PySide6.QtCore import QItemSelectionModel
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QMenu, QWidget
 
 from helios_desktop.core.export.event_json import event_record
 from helios_desktop.core.export.events_file import json_line
-from helios_desktop.core.journal.events import JournalRow
+from helios_desktop.core.export.timeline_row import TimelineRow
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import count_text, plain_numbers
+from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import as_quoted
 from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.commands.commands import shown_keys
-from helios_desktop.qt.timeline.event_model import TimelineModel
-
-MAX_COPIED: Final = 2_000
-"""Maximum number of events for the clipboard. The window waits while they are read."""
+from helios_desktop.qt.timeline.incident_list import IncidentList
+from helios_desktop.qt.view import ViewContext
 
 
 class EventCopier:
-    """Copies the selected rows of `model` in their order, or calls `say` with the reason why that is impossible.
+    """Copies the selected rows in their order, or calls `say` with the reason why that is impossible."""
 
-    `history` returns the file with the events, None if there is none.
-    """
-
-    def __init__(
-        self,
-        model: TimelineModel,
-        selection: QItemSelectionModel,
-        history: Callable[[], Path | None],
-        say: Callable[[str], None],
-    ) -> None:
-        self.model = model
-        self._selection = selection
-        self._history = history
+    def __init__(self, view: ViewContext, rows: IncidentList, say: Callable[[str], None]) -> None:
+        self._view = view
+        self._list = rows
         self._say = say
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -68,7 +55,7 @@ class EventCopier:
 
     def text(self) -> None:
         """Copy the rows as text."""
-        self._copy(plain_numbers(self.model.line(row)) for row in self._rows())
+        self._copy(row.as_text(UTC if self._view.times is TimeStyle.UTC else None) for row in self._rows())
 
     def json(self) -> None:
         """Copy all details of each event, one JSON object per line."""
@@ -80,37 +67,21 @@ class EventCopier:
 
     def command(self) -> None:
         """Copy the command that prints the same events in a terminal."""
-        path = self._history()
+        path = None if self._view.source is None else self._view.source.history
         if path is None:
             self._say("Cannot copy a command: nothing is recorded for this cluster.")
             return
-        numbers = self._numbers()
-        rows = [row for number in numbers if (row := self.model.cache.row(number, lambda: numbers)) is not None]
-        self._copy([command_line(path, rows)] if rows else [])
+        events = self._events()
+        self._copy([command_line(path, events)] if events else [])
 
-    def _events(self) -> Iterable[Event]:
-        found = (self.model.cache.event(number) for number in self._numbers())
-        return (event for event in found if event is not None)
+    def _events(self) -> list[Event]:
+        return [row.event for row in self._rows() if row.event is not None]
 
-    def _numbers(self) -> list[int]:
-        runs = [self.model.rows.run_at(row).tolist() for row in self._rows()]
-        return self._within_limit([number for run in runs for number in run])
-
-    def _rows(self) -> list[int]:
-        selected = self._selection.selection()
-        if not selected.count():
+    def _rows(self) -> list[TimelineRow]:
+        rows = self._list.rows(only_selected=True)
+        if not rows:
             self._say("Nothing to copy: select a row first.")
-        ranges = sorted((selected.at(at).top(), selected.at(at).bottom()) for at in range(selected.count()))
-        return self._within_limit([row for top, bottom in ranges for row in range(top, bottom + 1)])
-
-    def _within_limit(self, found: list[int]) -> list[int]:
-        if len(found) <= MAX_COPIED:
-            return found
-        self._say(
-            f"{count_text(len(found))} events are too many for the clipboard (maximum {count_text(MAX_COPIED)}). "
-            "Use Export… instead."
-        )
-        return []
+        return rows
 
     def _copy(self, lines: Iterable[str]) -> None:
         text = "\n".join(lines)
@@ -118,7 +89,7 @@ class EventCopier:
             QGuiApplication.clipboard().setText(text)
 
 
-def filter_choices(event_filter: EventFilter, event: JournalRow) -> list[tuple[str, EventFilter]]:
+def filter_choices(event_filter: EventFilter, event: Event) -> list[tuple[str, EventFilter]]:
     """Return the filters that a right click on an event offers, with their names."""
     choices = []
     if event.node:
@@ -143,37 +114,20 @@ def filter_choices(event_filter: EventFilter, event: JournalRow) -> list[tuple[s
 
 
 def event_menu(
-    row: int,
+    event: Event | None,
     copier: EventCopier,
     event_filter: EventFilter,
     choose: Callable[[EventFilter], None],
-    toggle: Callable[[int], None],
     parent: QWidget,
 ) -> QMenu:
-    """Return what a right click on an event offers; empty if the event was deleted. `toggle` groups repeats."""
-    model = copier.model
+    """Return what a right click offers on a row with this event, or without one."""
     menu = QMenu(parent)
     menu.aboutToHide.connect(menu.deleteLater)
-    event = model.row_at(row)
-    if event is None:
-        return menu
-    for text, other in filter_choices(event_filter, event):
+    for text, other in () if event is None else filter_choices(event_filter, event):
         menu.addAction(text.replace("&", "&&"), partial(choose, other))
     if event_filter != EventFilter():
         menu.addAction("Clear the filter", partial(choose, EventFilter()))
     menu.addSeparator()
-    count, number = model.count_at(row), model.number_at(row)
-
-    def toggle_row() -> None:
-        # Rows can be added or removed while the menu is open.
-        place = model.row_of(number)
-        if place is not None:
-            toggle(place)
-
-    if count > 1:
-        menu.addAction(f"Expand {count_text(count)}", toggle_row)
-    elif model.rows.is_expanded(row):
-        menu.addAction("Group repeats", toggle_row)
     menu.addAction("Copy as text\t" + shown_keys("Ctrl+C"), copier.text)
     menu.addAction("Copy as JSON", copier.json)
     menu.addAction("Copy raw message", copier.raw)
@@ -181,7 +135,7 @@ def event_menu(
     return menu
 
 
-def command_line(path: Path, rows: Sequence[JournalRow]) -> str:
+def command_line(path: Path, rows: Sequence[Event]) -> str:
     """Return `helios-desktop tail` with the times, types and nodes of one or more rows."""
     since_ns, until_ns = min(row.at_ns for row in rows), max(row.at_ns for row in rows) + 1
     words = ["helios-desktop", "tail", str(path)]

@@ -27,12 +27,10 @@ from helios_desktop.core.export.events_file import (
     ExportRequest,
     Format,
     count_events,
-    event_line,
-    first_events,
-    first_observations,
-    frame_line,
+    first_lines,
     write_export,
 )
+from helios_desktop.core.export.timeline_row import TimelineRow
 from helios_desktop.core.model.event_filter import EventFilter, without_periodic
 from helios_desktop.core.model.event_types import PERIODIC_LEFT_OUT, PERIODIC_TYPES
 from helios_desktop.core.model.formatting import TimeStyle, count_text, size_text
@@ -40,7 +38,6 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
-from helios_desktop.qt.timeline.event_menu import MAX_COPIED
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form, stacked
 from helios_desktop.qt.widgets.fields import Segments
@@ -54,16 +51,18 @@ from helios_desktop.qt.widgets.writing_dialog import (
     row_of,
 )
 
+MAX_COPIED: Final = 2_000
 _PREVIEW_ROWS: Final = 6
-_COLUMNS: Final = ("received_at", "severity", "node", "type", "summary")
+_COLUMNS: Final = ("time", "node", "summary")
 """Columns of a table that the preview shows."""
 
 
 class ExportScope(NamedTuple):
-    """A choice of events, with its name."""
+    """A choice of events, with its name. With `rows`, exactly these are exported."""
 
     name: str
     event_filter: EventFilter
+    rows: Sequence[TimelineRow] | None = None
 
 
 class ExportDialog(WritingDialog):
@@ -87,7 +86,13 @@ class ExportDialog(WritingDialog):
         self.scopes = [QRadioButton(scope.name) for scope in scopes]
         self.counts = [make_label(kind="faint") for _scope in scopes]
         self.formats = Segments(
-            {Format.CSV: "CSV", Format.EVENTS: "JSON Lines", Format.LOG: "Log", Format.FRAMES: "Raw messages"}
+            {
+                Format.CSV: "CSV",
+                Format.MARKDOWN: "Markdown",
+                Format.EVENTS: "JSON Lines",
+                Format.LOG: "Log",
+                Format.FRAMES: "Raw messages",
+            }
         )
         self.is_utc = QCheckBox("Times in UTC")
         self.has_periodic = QCheckBox("Include periodic messages")
@@ -113,7 +118,7 @@ class ExportDialog(WritingDialog):
         return scope._replace(event_filter=self._filter_of(scope))
 
     def _filter_of(self, scope: ExportScope) -> EventFilter:
-        is_whole = self.has_periodic.isChecked() or not self.format.has_events
+        is_whole = scope.rows is not None or self.has_periodic.isChecked() or not self.format.has_events
         return scope.event_filter if is_whole else without_periodic(scope.event_filter)
 
     @property
@@ -138,6 +143,9 @@ class ExportDialog(WritingDialog):
     async def _count(self) -> None:
         source = source_of(self._source)
         for scope, label in zip(self._scopes, self.counts, strict=True):
+            if scope.rows is not None:
+                label.setText(count_text(len(scope.rows), "row"))
+                continue
             event_filter = self._filter_of(scope)
             if event_filter not in self._counts:
                 label.clear()
@@ -154,7 +162,7 @@ class ExportDialog(WritingDialog):
         self.path.setText(str(Path(self.path.text()).with_suffix(self.format.suffix)))
         self.is_utc.setEnabled(self.format.has_zone)
         self.is_utc.setToolTip("" if self.format.has_zone else "This format always uses UTC")
-        self.has_periodic.setEnabled(self.format.has_events)
+        self.has_periodic.setEnabled(self.format.has_events and self.scope.rows is None)
         self.has_periodic.setToolTip("" if self.format.has_events else "Raw messages always include them")
         self.periodic_note.setText(PERIODIC_LEFT_OUT if self.scope.event_filter.hidden_types >= PERIODIC_TYPES else "")
         self._show_preview()
@@ -163,17 +171,17 @@ class ExportDialog(WritingDialog):
     def _show_preview(self) -> None:
         self.write.setEnabled(False)
         self.copy.setEnabled(False)
-        self._run("preview", self._preview(self.scope.event_filter, self.format, self.zone))
+        self._run("preview", self._preview(self._request()))
 
-    async def _preview(self, event_filter: EventFilter, file_format: Format, zone: tzinfo | None) -> None:
+    async def _preview(self, request: ExportRequest) -> None:
         try:
-            lines = await self._lines(event_filter, file_format, zone, _PREVIEW_ROWS)
+            lines = await self._lines(request, _PREVIEW_ROWS)
         except ExportError as error:
             self.preview.setPlainText(str(error))
             self.preview_note.clear()
             return
         self._row_size = sum(map(len, lines)) / max(1, len(lines))
-        is_table = file_format is Format.CSV
+        is_table = request.format is Format.CSV
         self.preview.setPlainText(_as_table(lines) if is_table and lines else "".join(lines).rstrip())
         self.write.setEnabled(bool(lines) and not self.is_writing)
         self.copy.setEnabled(bool(lines))
@@ -181,27 +189,17 @@ class ExportDialog(WritingDialog):
         if not lines:
             self.preview.setPlainText("Nothing to export: no events match the filter.")
 
-    async def _lines(
-        self, event_filter: EventFilter, file_format: Format, zone: tzinfo | None, limit: int
-    ) -> Sequence[str]:
-        source = source_of(self._source)
+    def _request(self) -> ExportRequest:
+        return ExportRequest(self.format, time.time_ns(), self.scope.event_filter, self.zone, rows=self.scope.rows)
 
-        def read(_progress: Progress, is_cancelled: IsCancelled) -> list[str]:
-            if not file_format.has_events:
-                return [
-                    frame_line(observation)
-                    for observation in first_observations(source, event_filter, limit, is_cancelled)
-                ]
-            return [
-                event_line(event, file_format, zone)
-                for event in first_events(source, event_filter, limit, is_cancelled)
-            ]
-
-        return await run_with_progress(read, progress=lambda _done: None)
+    async def _lines(self, request: ExportRequest, limit: int) -> Sequence[str]:
+        read = partial(first_lines, source_of(self._source), request, limit)
+        return await run_with_progress(lambda _progress, is_cancelled: read(is_cancelled), progress=lambda _done: None)
 
     def _show_size(self) -> None:
         """Write how much of the file the preview shows, and how long the file will be."""
-        count = self._counts.get(self.scope.event_filter)
+        scope = self.scope
+        count = self._counts.get(scope.event_filter) if scope.rows is None else len(scope.rows)
         if count is None or not self._row_size:
             self.preview_note.clear()
             self.size_note.clear()
@@ -214,21 +212,20 @@ class ExportDialog(WritingDialog):
         self.size_note.setText(f"{count_text(count, 'event')}, about {size_text(round(count * self._row_size))}")
 
     def _copy(self) -> None:
-        self._run("copy", self._copy_lines(self.scope.event_filter, self.format, self.zone))
+        self._run("copy", self._copy_lines(self._request()))
 
-    async def _copy_lines(self, event_filter: EventFilter, file_format: Format, zone: tzinfo | None) -> None:
-        lines = await self._lines(event_filter, file_format, zone, MAX_COPIED + 1)
+    async def _copy_lines(self, request: ExportRequest) -> None:
+        lines = await self._lines(request, MAX_COPIED + 1)
         if len(lines) > MAX_COPIED:
             self.message.setText(
                 f"Too many events for the clipboard (maximum {count_text(MAX_COPIED)}). Save them to a file instead."
             )
             return
-        QGuiApplication.clipboard().setText((csv_header() if file_format is Format.CSV else "") + "".join(lines))
+        QGuiApplication.clipboard().setText(request.format.header + "".join(lines))
         self.message.setText("Copied.")
 
     def _write_chosen(self) -> Write:
-        request = ExportRequest(self.format, time.time_ns(), self.scope.event_filter, self.zone)
-        return partial(_export, source_of(self._source), request)
+        return partial(_export, source_of(self._source), self._request())
 
     # Layout
 

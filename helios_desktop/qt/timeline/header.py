@@ -13,6 +13,7 @@ from helios_desktop.core.model.event_filter import EventFilter, PatternError
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
+from helios_desktop.qt.timeline.changes import CHANGE_TYPES
 from helios_desktop.qt.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.fields import SearchField
@@ -51,8 +52,6 @@ class TimelineHeader(QWidget):
     tab_changed = Signal()
     filter_changed = Signal()
     export_requested = Signal()
-    stop_requested = Signal()
-    """Cancel a search that takes long."""
     left = Signal()
     """The user pressed a key that leads to the list."""
 
@@ -71,7 +70,6 @@ class TimelineHeader(QWidget):
             Tab.ALL: FlatButton("All messages"),
         }
         self.message = ElidedLabel("faint")
-        self.stop = FlatButton("Cancel")
         self.search_button = FlatButton("Filter", "search")
         self.search = _FilterField()
         self.nodes = FlatButton("All nodes", opens=True)
@@ -135,7 +133,7 @@ class TimelineHeader(QWidget):
 
     def _apply(self, event_filter: EventFilter) -> None:
         has_changed, self.filter = event_filter != self.filter, event_filter
-        if event_filter.types and not event_filter.types & INCIDENT_TYPES:
+        if event_filter.types and not event_filter.types & (INCIDENT_TYPES | CHANGE_TYPES):
             self.choose_tab(Tab.ALL)
         self.show_message("")
         self._show_filter()
@@ -205,7 +203,7 @@ class TimelineHeader(QWidget):
             is_shown = tab is self._tab
             button.set_font_size(px, QFont.Weight.DemiBold if is_shown else QFont.Weight.Normal)
             button.set_colours(theme.text if is_shown else theme.text_secondary, theme.text_tertiary, theme.accent)
-        for button in (self.stop, self.search_button, self.nodes, self.export, self.more_graphs):
+        for button in (self.search_button, self.nodes, self.export, self.more_graphs):
             button.set_font_size(px)
             button.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
 
@@ -229,15 +227,12 @@ class TimelineHeader(QWidget):
             row.addWidget(button)
         self.tabs[self._tab].setChecked(True)
         row.addWidget(self.message, 1)
-        row.addWidget(self.stop)
         for control in (self.search_button, self.search, self.nodes, self.export, self.more_graphs):
             row.addWidget(control, 4 if control is self.search else 0)
         self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
-        self.stop.hide()
         self.more_graphs.hide()
         for named in (self.search_button, self.more_graphs):
             named.setAccessibleName(named.text())
-        self.stop.setAccessibleName("Cancel the search and keep its results")
         self.search.setPlaceholderText("node:node1 type:leader_change election")
         self.search.setAccessibleName("Filter the timeline")
         self.search.setMinimumWidth(_MIN_FIELD_PX)
@@ -257,7 +252,6 @@ class TimelineHeader(QWidget):
         self._typing.timeout.connect(self._apply_text)
         self.nodes.clicked.connect(self._node_clicked)
         self.export.clicked.connect(self.export_requested)
-        self.stop.clicked.connect(self.stop_requested)
         self._view.appearance_changed.connect(self._apply_theme)
         self._view.node_changed.connect(lambda: self.choose_node(self._view.node))
 

@@ -1,20 +1,51 @@
-"""The views *Timeline* and *Incidents*: a click on an incident shows it, and its arrow lists its events."""
+"""The list of the timeline: a click on an incident shows it, and its arrow lists its events."""
 
-from collections.abc import Iterator
+import time
+from collections import deque
+from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
+from itertools import islice
+from typing import Final
 
-from PySide6.QtCore import QModelIndex, QPoint, QRect, Qt, Signal
-from PySide6.QtGui import QFocusEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
+from PySide6.QtCore import QEvent, QItemSelectionModel, QModelIndex, QPersistentModelIndex, QPoint, QRect, Qt, Signal
+from PySide6.QtGui import QFocusEvent, QKeyEvent, QKeySequence, QMouseEvent, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QAbstractItemView, QFrame, QPushButton, QTreeView
 
+from helios_desktop.core.export.timeline_row import TimelineRow
 from helios_desktop.core.model.formatting import count_text
 from helios_desktop.qt.style.measures import OUTDENT, measures_for
 from helios_desktop.qt.style.theme import ui_font
-from helios_desktop.qt.timeline.event_table import PaintHistory
 from helios_desktop.qt.timeline.incident_model import IncidentModel
-from helios_desktop.qt.timeline.row_delegate import COUNT_PX, RowDelegate, has_two_lines
+from helios_desktop.qt.timeline.row_delegate import COUNT_PX, PaintedRow, RowDelegate, has_two_lines
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
+
+_MAX_PAINTS: Final = 32
+"""Rows are added at most ten times per second, so this many paints cover `_MAX_DELAY_MS`."""
+_MAX_DELAY_MS: Final = 3_000
+PaintedRows = list[tuple[QPersistentModelIndex, int]]
+
+
+class PaintHistory:
+    """What a list showed in the last seconds, so that a click selects the row that the user saw."""
+
+    def __init__(self) -> None:
+        self._paints = deque[tuple[int, PaintedRows]](maxlen=_MAX_PAINTS)
+
+    def add(self, rows: Iterable[tuple[QModelIndex, int]]) -> None:
+        """Remember rows in view, from the top, each with the position of its upper edge."""
+        painted = [(QPersistentModelIndex(index), top_px) for index, top_px in rows]
+        if not self._paints or self._paints[-1][1] != painted:
+            self._paints.append((time.monotonic_ns() // 1_000_000, painted))
+
+    def at(self, event: QMouseEvent) -> PaintedRows:
+        """Return what was painted when the button was pressed: the event may have waited while rows were added."""
+        # Both clocks count milliseconds since the system started, the event's in 32 bits. Synthetic events lack it.
+        now_ms = time.monotonic_ns() // 1_000_000
+        waited_ms = (now_ms - event.timestamp()) % 2**32
+        pressed_ms = now_ms - (waited_ms if waited_ms < _MAX_DELAY_MS else 0)
+        found = next((paint for paint in reversed(self._paints) if paint[0] <= pressed_ms), None)
+        return [] if found is None else found[1]
 
 
 class IncidentList(QTreeView):
@@ -24,16 +55,20 @@ class IncidentList(QTreeView):
     """The user selected a row: the number of its event, which has 64 bits."""
     inspect_requested = Signal(object)
     """The user pressed Enter on a row."""
+    copy_requested = Signal()
+    pointed = Signal(object)
+    """The time under the pointer, in nanoseconds since the epoch; None if there is none."""
 
     def __init__(self, view: ViewContext, model: IncidentModel) -> None:
         super().__init__()
         self._view = view
         self._incidents = model
         self._is_expanded_by_user = False
-        self._auto_expanded: tuple[str, object] | None = None
+        self._auto_expanded: set[tuple[str, object]] = set()
+        self._pointed = QPersistentModelIndex()
         self._is_silent = False
         self._history = PaintHistory()
-        self._delegate = RowDelegate(view, model.painted, model.incident_at)
+        self._delegate = RowDelegate(view, self._painted, model.incident_at)
         self.setItemDelegate(self._delegate)
         self.setModel(model)
         self.setAccessibleName("Timeline")
@@ -48,6 +83,8 @@ class IncidentList(QTreeView):
         self.setHorizontalScrollBarPolicy(Qt.ScrollBarPolicy.ScrollBarAlwaysOff)
         self.setEditTriggers(QAbstractItemView.EditTrigger.NoEditTriggers)
         self.setMouseTracking(True)
+        self.setSelectionMode(QAbstractItemView.SelectionMode.ExtendedSelection)
+        self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         for toggled in (self.expanded, self.collapsed):
             toggled.connect(self._toggled)
         model.modelReset.connect(self._forget)
@@ -63,6 +100,34 @@ class IncidentList(QTreeView):
     def is_scrolled(self) -> bool:
         """Whether the newest row is out of view. The rows must stay in place then."""
         return self.verticalScrollBar().value() > 0
+
+    def rows(self, *, only_selected: bool = False) -> list[TimelineRow]:
+        """Return the rows from the top, with the lines of those that are expanded."""
+        rows, index = [], self._incidents.index(0, 0)
+        while (row := self._incidents.row_at(index)) is not None:
+            if not only_selected or self.selectionModel().isSelected(index):
+                rows.append(row)
+            index = self.indexBelow(index)
+        return rows
+
+    def point(self, at_ns: int | None) -> None:
+        """Highlight the row in view that is nearest to this time, if the time is among theirs; None for none."""
+        times = {row.at_ns: index for index, _top in self._rows_in_view() if (row := self._incidents.row_at(index))}
+        nearest = QModelIndex()
+        if at_ns is not None and times and min(times) <= at_ns <= max(times):
+            nearest = times[min(times, key=lambda row_ns: abs(row_ns - at_ns))]
+        if self._pointed != nearest:
+            self._pointed = QPersistentModelIndex(nearest)
+            self.viewport().update()
+
+    def _painted(self, index: Index) -> PaintedRow | None:
+        row = self._incidents.painted(index)
+        return row and row._replace(is_pointed=self._pointed == index)
+
+    def leaveEvent(self, event: QEvent) -> None:
+        """Report that no row is under the pointer."""
+        super().leaveEvent(event)
+        self.pointed.emit(None)
 
     def show_unseen(self, count: int) -> None:
         """Offer the rows that have arrived, if there are any."""
@@ -82,9 +147,13 @@ class IncidentList(QTreeView):
         self._select(line if line.isValid() else model.index_of(entry.key))
         return True
 
+    def _choose(self, index: QModelIndex) -> None:
+        # `setCurrentIndex` would extend the selection while the Shift key of a shortcut is down.
+        self.selectionModel().setCurrentIndex(index, QItemSelectionModel.SelectionFlag.ClearAndSelect)
+
     def _select(self, index: QModelIndex) -> None:
         with self._silently():
-            self.setCurrentIndex(index)
+            self._choose(index)
 
     @contextmanager
     def _silently(self) -> Iterator[None]:
@@ -108,25 +177,31 @@ class IncidentList(QTreeView):
             self._select(self._incidents.index_of(("incident", incident.key)))
 
     def _expand_newest(self) -> None:
-        """Expand the newest incident if the list would not be full, until the user expands or collapses a row."""
-        if self._is_expanded_by_user:
-            return
+        """Expand the rows with matches; otherwise the newest incident if there is room and the user has not chosen."""
         model = self._incidents
         has_room = len(model.entries) < self.height() // measures_for(self.window().width()).row
         # The side panel has the same events as the incident that is shown.
         incidents = (entry.key for entry in model.entries if entry.incident is not None)
-        key = next(incidents, None) if has_room and self._view.incident is None else None
+        keys = set(model.found_inside)
+        if not keys and has_room and self._view.incident is None and not self._is_expanded_by_user:
+            keys = set(islice(incidents, 1))
         with self._silently():
-            if key != self._auto_expanded:
-                self.collapse(model.index_of(self._auto_expanded))
-            self.expand(model.index_of(key))
-        self._auto_expanded = key
+            for key in () if self._is_expanded_by_user else self._auto_expanded - keys:
+                self.collapse(model.index_of(key))
+            for key in keys - self._auto_expanded:
+                self.expand(model.index_of(key))
+        self._auto_expanded = keys
+
+    def expand_matches(self) -> None:
+        """Expand the rows in which a new filter found lines, even if the user has collapsed them."""
+        self._auto_expanded -= set(self._incidents.found_inside)
+        self._expand_newest()
 
     def _toggled(self) -> None:
         self._is_expanded_by_user = self._is_expanded_by_user or not self._is_silent
 
     def _forget(self) -> None:
-        self._is_expanded_by_user, self._auto_expanded = False, None
+        self._is_expanded_by_user, self._auto_expanded = False, set()
 
     def show_notice(self, text: str) -> None:
         """Write why there are no rows; "" if there are some."""
@@ -149,7 +224,7 @@ class IncidentList(QTreeView):
         ]
         if places:
             place = places[-1 if step > 0 and from_ns is not None else 0]
-            self.setCurrentIndex(self._incidents.index(place, 0))
+            self._choose(self._incidents.index(place, 0))
             if not step:
                 self.expand(self.currentIndex())
 
@@ -173,14 +248,17 @@ class IncidentList(QTreeView):
         index = self._incidents.index(seen[-1].row(), 0, seen[-1].parent()) if seen else self.indexAt(place)
         incident, row = self._incidents.incident_at(index), self._incidents.painted(index)
         if event.button() is not Qt.MouseButton.LeftButton:
-            return
-        if self._is_on_count(place) and row is not None and row.events:
+            if not self.selectionModel().isSelected(index):
+                self._select(index)  # for the context menu
+        elif event.modifiers():
+            super().mousePressEvent(event)
+        elif self._is_on_count(place) and row is not None and row.events:
             self.setExpanded(index, not self.isExpanded(index))
         elif incident is not None:
             self._select(index)
             self._view.incident_requested.emit(incident)
         elif index.isValid():
-            self.setCurrentIndex(index)
+            self._choose(index)
 
     def mouseReleaseEvent(self, _event: QMouseEvent) -> None:
         """Do nothing: another row may be under the pointer by now."""
@@ -189,6 +267,8 @@ class IncidentList(QTreeView):
         """Show which rows can be opened. A drag selects nothing, because a click can move the rows."""
         if not event.buttons():
             super().mouseMoveEvent(event)
+            row = self._incidents.row_at(self.indexAt(event.position().toPoint()))
+            self.pointed.emit(row and row.at_ns)
             is_link = self._incidents.incident_at(self.indexAt(event.position().toPoint())) is not None
             self.viewport().setCursor(Qt.CursorShape.PointingHandCursor if is_link else Qt.CursorShape.ArrowCursor)
 
@@ -229,6 +309,8 @@ class IncidentList(QTreeView):
                 self._view.incident_requested.emit(incident)
             elif (number := model.number_at(index)) is not None:
                 self.inspect_requested.emit(number)
+        elif event.matches(QKeySequence.StandardKey.Copy):
+            self.copy_requested.emit()
         elif event.key() == Qt.Key.Key_Space:
             event.ignore()
         else:

@@ -1,29 +1,32 @@
-"""The views *Timeline* and *Incidents* as a tree model, newest first. Below a row are its events, or its repeats."""
+"""All three views of the timeline as a tree model, newest first. Below a row are its events, or its repeats."""
 
 import itertools
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import lru_cache
 from typing import Any, Final
 
 from msgspec.structs import replace
-from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt
+from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt, Signal
 from PySide6.QtGui import QColor
 
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.incidents.story import incident_story
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.timeline_row import TimelineRow, row_of_event
+from helios_desktop.core.model.change_text import ChangeLine, change_line, incident_lines, subject_of
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
-from helios_desktop.core.model.formatting import count_text, row_time_text
+from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher
+from helios_desktop.core.model.formatting import row_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import BEGIN_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
-from helios_desktop.qt.event_rows import EventRowCache, JournalWorker, OpenFile, Priority
+from helios_desktop.qt.event_rows import FAILURES, JournalWorker, OpenFile, Priority
 from helios_desktop.qt.timeline.changes import CHANGE_TYPES, ChangeIndex, ChangeKind
+from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incidents import (
     ELECTION_TYPES,
-    INCIDENT_EVENTS,
     LEAD_NS,
     LISTED,
     MAX_LINES,
@@ -35,20 +38,20 @@ from helios_desktop.qt.timeline.incidents import (
     gap_entries,
     incident_entries,
     line_count_text,
-    matches_filter,
+    outage_lines,
     read_history,
     start_entry,
     subscription_entries,
 )
+from helios_desktop.qt.timeline.messages import Messages
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip
-from helios_desktop.qt.wording.change_text import ChangeLine, change_line, incident_lines, subject_of
 from helios_desktop.qt.wording.connection_text import observer_title
 from helios_desktop.qt.wording.event_text import lasting_colour
 
-_CACHED_EVENTS: Final = 1_000
+_CACHED_EVENTS: Final = 10_000
 _Key = tuple[str, object]
 
 
@@ -57,6 +60,9 @@ class IncidentModel(QAbstractItemModel):
 
     Rows move when the layout changes, so the view keeps its selection and what is expanded.
     """
+
+    failed = Signal(str)
+    """A sentence for the user: the pattern is too slow, or the journal cannot be read."""
 
     def __init__(self, view: ViewContext, parent: QObject | None = None) -> None:
         super().__init__(parent)
@@ -79,7 +85,13 @@ class IncidentModel(QAbstractItemModel):
         self._next_serial = itertools.count(1)
         self._rows: dict[int, int] = {}  # by serial
         self._filter = EventFilter()
-        self._has_changes = True
+        self._matcher = TextMatcher(self._filter)
+        self._is_match = lru_cache(10 * _CACHED_EVENTS)(self._match_change)
+        self._has_bad_pattern = False
+        self._tab = Tab.TIMELINE
+        self.messages = Messages(None, self._show_entries, self._fail)
+        self.found_inside: list[_Key] = []
+        """The rows with lines that match the filter."""
         self.entries: list[Entry] = []
         self.total = 0
         """How many incidents there are, without other rows."""
@@ -100,19 +112,31 @@ class IncidentModel(QAbstractItemModel):
             self.entries, self._periods, self._others, self._serials, self._rows = [], [], [], {}, {}
             self.total = 0
             self.endResetModel()
+        self.messages = Messages(path, self._show_entries, self._fail)
         if path is not None:
-            # The list of events reports errors.
-            self._worker = JournalWorker(path, lambda _error: self._past_loaded(JournalHistory()))
+            self._worker = JournalWorker(path, self._past_failed)
             self._file = OpenFile(path)
             before = 2**63 - 1 if self._reads_all else self._log.first
             self._worker.ask(Priority.ROWS, lambda reader: read_history(reader, before), self._past_loaded)
         self.refresh()
 
-    def show_filter(self, event_filter: EventFilter, *, has_changes: bool) -> None:
-        """Show only the rows that match, and without `has_changes` only incidents and gaps. Raises `PatternError`."""
-        TextMatcher(event_filter)
-        self._filter, self._has_changes = event_filter, has_changes
-        self._show_entries()
+    def show_filter(self, event_filter: EventFilter, tab: Tab) -> None:
+        """Show the rows of this view that match. Raises `PatternError` if the pattern is invalid."""
+        if (event_filter, tab) != (self._filter, self._tab):
+            self._matcher = TextMatcher(event_filter)
+            self._has_bad_pattern &= event_filter.pattern == self._filter.pattern
+            self._filter, self._tab = event_filter, tab
+            self._is_match.cache_clear()
+            self._show_entries()
+
+    def _fail(self, error: Exception) -> None:
+        self._has_bad_pattern = isinstance(error, PatternError)
+        unreadable = f"Cannot read older events: {error}. Showing only those in memory."
+        self.failed.emit(str(error) if self._has_bad_pattern else unreadable)
+
+    def _past_failed(self, error: Exception) -> None:
+        self._past_loaded(JournalHistory())
+        self._fail(error)
 
     def known(self) -> list[Incident]:
         """Return the incidents, also those that the filter hides."""
@@ -120,16 +144,17 @@ class IncidentModel(QAbstractItemModel):
 
     def count_unseen(self) -> int:
         """Return how many incidents and changes have arrived since the last `refresh`."""
-        types = (CHANGE_TYPES if self._has_changes else frozenset()) | BEGIN_TYPES
+        types = {Tab.TIMELINE: CHANGE_TYPES | BEGIN_TYPES, Tab.INCIDENTS: BEGIN_TYPES}.get(self._tab)
         return len(self._log.select(EventFilter(types=types), max(self._seen[0], self._log.first)))
 
     def close(self) -> None:
         """Close the journal."""
-        for opened in (self._worker, self._file):
+        for opened in (self._worker, self._file, self.messages):
             if opened is not None:
                 opened.close()
         self._worker = self._file = None
         self._read_older.cache_clear()
+        self._is_match.cache_clear()
 
     def refresh(self) -> None:
         """Add what happened, and update what lasts."""
@@ -140,7 +165,8 @@ class IncidentModel(QAbstractItemModel):
         follows_live = self._view.is_past_incident and any(entry.is_lasting for entry in self._periods)
         now_ns = self._today_ns if follows_live else self._view.now_ns
         (end, revision, second), seen = self._seen, (log.end, log.revision, now_ns // NS)
-        if not self._reads_all and (source.log is not log or (end < log.first and self._worker is not None)):
+        is_behind = source.log is not log or (end < log.first and self._worker is not None)
+        if (is_behind and not self._reads_all) or (self._file is not None and source.history != self._file.path):
             self.show_source(source)  # the log was replaced, or events were dropped before they were read here
             return
         spans = (state.blind_spans, bool(state.members), log.end > log.start, self._view.is_past_incident)
@@ -151,7 +177,7 @@ class IncidentModel(QAbstractItemModel):
             found = [(number, log[number]) for number in log.select(LISTED, first)]
             self._listed = [*(item for item in self._listed if item[0] < first), *found]
             is_stale = is_stale or bool(found)
-            has_changes = self._changes.add_from_log(log, end) or seen[1] != revision
+            has_changes = self._changes.add_from_log(log, end) or seen[1] != revision or self._tab is Tab.ALL
         self._seen, self._seen_spans = seen, spans
         if seen[2] != second and (self._view.is_replay or any(entry.until_ns is None for entry in self._periods)):
             is_stale = True
@@ -174,12 +200,15 @@ class IncidentModel(QAbstractItemModel):
         self._seen = (self._seen[0], -1, 0)
         self.refresh()
 
-    def _read(self, number: int) -> Event | None:
+    def read(self, number: int) -> Event | None:
+        """Return an event from memory or from the journal; None if it was deleted."""
         in_memory = not self._reads_all and self._log.first <= number < self._log.end
         return self._log[number] if in_memory else self._read_older(number)
 
     def _read_from_file(self, number: int) -> Event | None:
-        return EventRowCache(self._log, self._file, reads_all=True).event(number)
+        with suppress(*FAILURES):
+            return None if self._file is None else self._file.reader().event(number)
+        return None
 
     @property
     def _titles(self) -> dict[str, str]:
@@ -217,23 +246,59 @@ class IncidentModel(QAbstractItemModel):
             sentence = "Recording started."
         else:
             sentence = "Connected." if self._view.state.members else "Monitoring started."
-        return [start_entry(min(known_ns), sentence, self._changes, self._read)]
+        return [start_entry(min(known_ns), sentence, self._changes, self.read)]
+
+    def _find_entries(self) -> list[Entry]:
+        """Return the rows of the view that match, newest first. Raises `PatternError`."""
+        chosen = self._filter
+        if self._tab is Tab.ALL:
+            self.messages.update(None if self._reads_all else self._log, self._seen[0], chosen, self._titles)
+            return self.messages.entries
+        for entry in self._periods:
+            entry.lines = None
+        is_search = replace(chosen, since_ns=None, until_ns=None) != EventFilter()
+        entries = self._periods + (self._others if self._tab is Tab.TIMELINE else [])
+        entries = [entry for entry in entries if entry.overlaps(chosen) and (not is_search or self._search(entry))]
+        if self._tab is Tab.TIMELINE:
+            is_match = self._is_match if is_search else None
+            entries += self._change_rows.entries(self._changes, chosen, self.read, self._titles, is_match)
+        return sorted(
+            entries, key=lambda entry: (entry.key[0] != "start", entry.since_ns, entry.number or 0), reverse=True
+        )
+
+    def _match_change(self, number: int) -> bool:
+        event = self.read(number)
+        return event is not None and row_of_event(event, self._titles).matches(self._filter, self._matcher)
+
+    def _search(self, entry: Entry) -> bool:
+        """Return whether a row or one of its events matches. If only events do, the other lines are removed."""
+        chosen, matcher = self._filter, self._matcher
+        # A row without an event, such as a gap, concerns every node.
+        own = chosen if entry.event else replace(chosen, nodes=None, observers=None)
+        is_match = entry.as_row(self._until_ns).matches(own, matcher)
+        if entry.key[0] == "start" or (is_match and matcher.is_empty):
+            return is_match
+        lines = [line for line in self._lines(entry) if self._line_row(entry, line).matches(chosen, matcher)]
+        if not is_match:
+            # Events that add nothing to the others have no line, unless they are searched for.
+            numbers = filter(self._is_match, self._changes.within(entry.span_of))
+            entry.lines = lines = lines or self._plain_lines(list(itertools.islice(numbers, MAX_LINES)))
+        if lines:
+            self.found_inside.append(entry.key)
+        return is_match or bool(lines)
 
     def _show_entries(self) -> None:
         if self._is_waiting:
             return
-        entries = list(self._periods)
-        if self._has_changes:
-            entries += self._others
-            entries += self._change_rows.entries(self._changes, self._filter, self._read, self._titles)
-        if self._filter != EventFilter():
-            entries = [entry for entry in entries if matches_filter(self._filter, entry)]
-        entries.sort(key=lambda entry: (entry.key[0] != "start", entry.since_ns, entry.number or 0), reverse=True)
         self.layoutAboutToBeChanged.emit()
         indexes = self.persistentIndexList()
         places = [(self.entry_at(index), self._line_at(index)) for index in indexes]
-        for entry in self._periods:
-            entry.lines = None
+        self.found_inside = []
+        try:
+            entries = [] if self._has_bad_pattern else self._find_entries()
+        except PatternError as error:
+            entries = []
+            self._fail(error)
         self.entries = list({entry.key: entry for entry in entries}.values())
         self._serials = {entry.key: self._serials.get(entry.key) or next(self._next_serial) for entry in self.entries}
         self._rows = {serial: row for row, serial in enumerate(self._serials.values())}
@@ -252,7 +317,7 @@ class IncidentModel(QAbstractItemModel):
     def entry_of(self, number: int) -> Entry | None:
         """Return the row that stands for an event, or to which it belongs."""
         found = next((entry for entry in self.entries if number == entry.number or number in entry.repeats), None)
-        event = self._read(number) if found is None else None
+        event = self.read(number) if found is None else None
         if event is None:
             return found
         if isinstance(event.body, Incident):
@@ -263,25 +328,25 @@ class IncidentModel(QAbstractItemModel):
 
     # Lines below a row
 
-    def events_filter(self, entry: Entry) -> EventFilter:
-        """Return the filter for the events of an incident."""
-        until_ns = self._view.now_ns if entry.until_ns is None else entry.until_ns
-        if entry.event is not None:
-            until_ns = max(until_ns, entry.event.at_ns)
-        return replace(INCIDENT_EVENTS, since_ns=entry.since_ns - LEAD_NS, until_ns=until_ns + 1)
+    def _events(self, numbers: Sequence[int]) -> list[tuple[int, Event]]:
+        return [(number, event) for number in numbers[:MAX_LINES] if (event := self.read(number)) is not None]
+
+    def _plain_lines(self, numbers: Sequence[int]) -> list[ChangeLine]:
+        titles = self._titles
+        return [change_line(number, event, subject_of(event, titles)) for number, event in self._events(numbers)]
 
     def _lines(self, entry: Entry) -> Sequence[ChangeLine]:
+        if entry.lines is None and entry.repeats:
+            entry.lines = self._plain_lines(entry.repeats)
         if entry.lines is None:
-            numbers = entry.repeats or self._changes.within(entry.span_of)
-            events = [(number, event) for number in numbers[:MAX_LINES] if (event := self._read(number)) is not None]
-            titles = self._titles
-            if entry.repeats:
-                entry.lines = [change_line(number, event, subject_of(event, titles)) for number, event in events]
-            else:
-                entry.lines = incident_lines(events, titles, entry.incident)
+            numbers = self._changes.within(entry.span_of)
+            events = self._events(numbers)
+            entry.lines = incident_lines(events, self._titles, entry.incident)
             if entry.incident is not None and all(event.type in ELECTION_TYPES for _number, event in events):
                 # Trouble that is measured, such as a slow disk, has no events of its own.
                 entry.lines = max(self._mark_lines(entry.incident), entry.lines, key=len)
+            if entry.incident is not None:
+                entry.lines = sorted([*entry.lines, *outage_lines(entry.incident)], key=lambda line: line.at_ns)
             entry.is_cut = len(numbers) > MAX_LINES
         return entry.lines
 
@@ -295,7 +360,25 @@ class IncidentModel(QAbstractItemModel):
         lines = () if entry is None else self._lines(entry)
         return lines[index.row()] if 0 <= index.row() < len(lines) else None
 
+    def _line_row(self, entry: Entry, line: ChangeLine) -> TimelineRow:
+        event = self.read(line.number) if line.number >= 0 else None
+        step = TimelineRow(0, entry.severity, tuple(sorted(entry.nodes)), "incident_step", "")
+        row = step if event is None else row_of_event(event, {})
+        return row._replace(at_ns=line.at_ns, text=line.counted_text, is_inside=True)
+
     # For the view
+
+    def row_at(self, index: Index) -> TimelineRow | None:
+        """Return what a row or a line says; None for an invalid index."""
+        entry, line = self.entry_at(index), self._line_at(index)
+        if entry is None:
+            return None
+        return entry.as_row(self._until_ns) if line is None else self._line_row(entry, line)
+
+    @property
+    def _until_ns(self) -> int:
+        """The time until which a row that lasts is measured."""
+        return self._today_ns if self._view.is_past_incident else self._view.now_ns
 
     def entry_at(self, index: Index) -> Entry | None:
         """Return the row of an index, also for one of its lines."""
@@ -334,12 +417,12 @@ class IncidentModel(QAbstractItemModel):
             self._lines(entry)
         count = line_count_text(entry)
         return PaintedRow(
-            row_time_text(entry.since_ns, self._today_ns, view.times),
+            row_time_text(entry.since_ns, self._today_ns, view.times, digits=int(self._tab is Tab.ALL)),
             entry.symbol,
             lasting_colour(entry.symbol, view.theme) if entry.is_lasting or is_shown else view.theme.text_tertiary,
             entry.strong,
             entry.quiet,
-            entry_duration_text(entry, self._today_ns if view.is_past_incident else view.now_ns),
+            entry_duration_text(entry, self._until_ns),
             count,
             is_bold=entry.incident is not None,
             is_faint=is_later,
@@ -355,10 +438,9 @@ class IncidentModel(QAbstractItemModel):
 
     def _painted_line(self, line: ChangeLine) -> PaintedRow:
         view = self._view
-        text = line.text + (f" ×{count_text(line.times)}" if line.times > 1 else "")
         time = row_time_text(line.at_ns, self._today_ns, view.times, digits=1)
         is_later = view.is_replay and not view.is_past_incident and line.at_ns > view.now_ns
-        return PaintedRow(time, "", QColor(), "", text, is_inside=True, is_faint=is_later)
+        return PaintedRow(time, "", QColor(), "", line.counted_text, is_inside=True, is_faint=is_later)
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:
         """Return the row as text, with full names."""

@@ -1,6 +1,7 @@
 """The rows of the timeline: incidents, changes, periods without data, subscriptions, and the start."""
 
 import itertools
+from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
@@ -14,11 +15,19 @@ from helios_desktop.core.cluster.incidents.rows import (
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.timeline_row import TimelineRow
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import Search
-from helios_desktop.core.model.event import Event, Gap, MonitorSuspended
-from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher, matches_event
-from helios_desktop.core.model.event_types import PERIODIC_TYPES, Severity
+from helios_desktop.core.model.change_text import (
+    ChangeLine,
+    change_sentence,
+    subject_of,
+    was_leader_already,
+    without_duplicates,
+)
+from helios_desktop.core.model.event import Event, Gap, MonitorSuspended, one_line
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import count_text, length_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import INCIDENT_TYPES
@@ -27,17 +36,9 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
 from helios_desktop.core.recordings.recorded_incidents import read_final_rows
 from helios_desktop.qt.timeline.changes import ChangeIndex, ChangeKind, Periods, read_changes
-from helios_desktop.qt.wording.change_text import (
-    ChangeLine,
-    change_sentence,
-    subject_of,
-    was_leader_already,
-    without_duplicates,
-)
 from helios_desktop.qt.wording.event_text import incident_symbol
 
 LISTED: Final = EventFilter(types=INCIDENT_TYPES | {"monitor_suspended", "subscription"})
-INCIDENT_EVENTS: Final = EventFilter(hidden_types=PERIODIC_TYPES | INCIDENT_TYPES | {"snapshot", "connection"})
 _MAX_LISTED: Final = 2_000
 MAX_LINES: Final = 200
 """Events that are read for the lines below one row."""
@@ -92,6 +93,19 @@ class Entry:
     earlier: int = 0
     lines: Sequence[ChangeLine] | None = field(default=None, compare=False, repr=False)
     is_cut: bool = field(default=False, compare=False)
+
+    def as_row(self, now_ns: int) -> TimelineRow:
+        """Return what it says at this time."""
+        kind = self.key[0] if self.event is None else self.event.type
+        text, nodes = f"{one_line(self.strong)} {self.quiet}".strip(), tuple(sorted(self.nodes - {""}))
+        return TimelineRow(
+            self.since_ns, self.severity, nodes, kind, text, self.event, entry_duration_text(self, now_ns)
+        )
+
+    def overlaps(self, event_filter: EventFilter) -> bool:
+        """Return whether a part of it is in the time range of the filter."""
+        since_ns, until_ns = event_filter.since_ns or 0, event_filter.until_ns or _NO_END
+        return self.since_ns < until_ns and (self.until_ns is None or self.until_ns >= since_ns)
 
     def span_of(self, kind: ChangeKind) -> tuple[int, int] | None:
         """Return the period in which changes of this kind belong to this row; None if they never do."""
@@ -237,56 +251,50 @@ class ChangeRows:
         event_filter: EventFilter,
         read: Callable[[int], Event | None],
         titles: Mapping[str, str],
+        is_match: Callable[[int], bool] | None,
     ) -> list[Entry]:
-        """Return one row per type and node, with the latest change in the time range of the filter."""
-        rows: dict[int, Entry] = {}
+        """Return one row per type and node, and one for all snapshots, with the latest change in the filter's range.
+
+        is_match: whether to list the change with this number; None lists all that add something to the others
+        """
+        groups: dict[ChangeKind, list[int]] = {}
+        dropped = Counter[ChangeKind]()
         since_ns, until_ns = event_filter.since_ns, event_filter.until_ns
         for kind, (numbers, at_ns, earlier) in changes.kinds.items():
             if kind not in self._taken:
                 self._taken[kind] = Periods([span for other in self._others if (span := other.span_of(kind))])
             is_listed = ~self._taken[kind].contain(at_ns) & (at_ns >= (since_ns or 0)) & (at_ns < (until_ns or _NO_END))
-            listed = numbers[is_listed]
-            event = read(int(listed[-1])) if len(listed) else None
-            if event is None:
-                continue
-            rows[int(listed[-1])] = Entry(
-                ("change", kind),
-                event.at_ns,
-                event.at_ns,
-                *change_sentence(event, subject_of(event, titles)),
-                symbol=_SYMBOLS.get(kind.type, "dot" if event.severity < Severity.WARNING else "warning"),
-                severity=event.severity,
-                number=int(listed[-1]),
-                event=event,
-                nodes=frozenset({kind.node}),
-                repeats=listed[-2 : -MAX_LINES - 2 : -1].tolist(),
-                earlier=len(listed) - 1 + (earlier if is_listed[0] else 0),
-            )
+            group, listed = kind._replace(node="") if kind.type == "snapshot" else kind, numbers[is_listed].tolist()
+            groups.setdefault(group, []).extend(listed if is_match is None else filter(is_match, listed))
+            dropped[group] += earlier if is_listed[0] and is_match is None else 0
+        rows: dict[int, Entry] = {}
+        for group, listed in groups.items():
+            listed.sort(reverse=True)
+            if listed and (event := read(listed[0])) is not None:
+                words = change_sentence(event, subject_of(event, titles))
+                row = rows[listed[0]] = event_entry(("change", group), listed[0], event, words)
+                row.repeats, row.earlier = listed[1 : MAX_LINES + 1], len(listed) - 1 + dropped[group]
         events = [(number, row.event) for number, row in rows.items() if row.event is not None]
-        return [rows[number] for number, _event in without_duplicates(events)]
+        return [rows[number] for number, _event in (without_duplicates(events) if is_match is None else events)]
 
 
-def matches_filter(event_filter: EventFilter, entry: Entry) -> bool:
-    """Return whether the filter of the timeline shows this row."""
-    until_ns = entry.until_ns
-    if (event_filter.until_ns is not None and entry.since_ns >= event_filter.until_ns) or (
-        event_filter.since_ns is not None and until_ns is not None and until_ns < event_filter.since_ns
-    ):
-        return False
-    if entry.event is None:  # it concerns every node, but has no text or severity to search for
-        return not (event_filter.text or event_filter.pattern or event_filter.severities or event_filter.types)
-    if (
-        event_filter.nodes is not None and not entry.nodes & event_filter.nodes
-    ) or entry.nodes & event_filter.hidden_nodes:
-        return False
-    if event_filter.severities is not None and entry.severity not in event_filter.severities:
-        return False
-    if event_filter.types is not None and entry.event.type not in event_filter.types:
-        return False
-    try:
-        return matches_event(TextMatcher(event_filter), entry.event)
-    except PatternError:
-        return False
+def event_entry(key: tuple[str, object], number: int, event: Event, words: tuple[str, str]) -> Entry:
+    """Return the row of one event."""
+    symbol = _SYMBOLS.get(event.type, "dot" if event.severity < Severity.WARNING else "warning")
+    return Entry(
+        key, event.at_ns, event.at_ns, *words, symbol, event.severity, number, event, nodes=frozenset({event.node})
+    )
+
+
+def outage_lines(incident: Incident) -> list[ChangeLine]:
+    """Return a line for the loss of the quorum, which no server sends as an event; none if it was not lost."""
+    votes, outage = incident.votes, incident.outage
+    if votes is None or votes.left >= votes.quorum or outage is None or not outage.is_proved:
+        return []
+    text = (
+        f"Quorum lost, writes stopped: {votes.left} of {count_text(votes.voters, 'vote')} left, {votes.quorum} needed"
+    )
+    return [ChangeLine(-MAX_LINES, outage.began_ns[1], text)]
 
 
 def line_count_text(entry: Entry) -> str:

@@ -1,26 +1,26 @@
 """The timeline: incidents and changes, only incidents, or all messages, filtered by one text."""
 
 from collections.abc import Callable
-from pathlib import Path
 
-from PySide6.QtCore import QPoint, Qt, QTimer, Signal
+from msgspec.structs import replace
+from PySide6.QtCore import QModelIndex, QPoint, Qt, QTimer, Signal
 from PySide6.QtGui import QResizeEvent
-from PySide6.QtWidgets import QMenu, QStackedWidget, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.export.event_source import EVERYTHING
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import count_text, date_time_text, row_time_text
+from helios_desktop.core.model.formatting import count_text, row_time_text
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
-from helios_desktop.qt.timeline.event_model import TimelineModel
-from helios_desktop.qt.timeline.event_page import EventPage
 from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
 from helios_desktop.qt.timeline.header import Tab, TimelineHeader
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.timeline.incident_model import IncidentModel
+from helios_desktop.qt.timeline.messages import MAX_MESSAGES
 from helios_desktop.qt.view import ViewContext
 
 
@@ -43,21 +43,14 @@ class TimelinePanel(QWidget):
         self.header = TimelineHeader(view)
         self.incidents = IncidentModel(view, self)
         self.incident_list = IncidentList(view, self.incidents)
-        self.events = EventPage(view)
+        self._range_ns: tuple[int, int] | None = None
+        self._wanted: int | None = None  # the event to select as soon as it has a row
         self.visible_ns: Callable[[], tuple[int, int] | None] = lambda: None
-        """The time range of the graphs, which an export offers; None if there is none."""
-        self._copier = EventCopier(
-            self.events.model, self.events.table.selectionModel(), self._history, self.header.show_message
-        )
-        self._pages = QStackedWidget()
+        """The time range of the graphs, which *All messages* lists; None if there is none."""
+        self._copier = EventCopier(view, self.incident_list, self.header.show_message)
         self._list_layout = QVBoxLayout()
         self._build()
         self._connect()
-
-    @property
-    def model(self) -> TimelineModel:
-        """The list of events."""
-        return self.events.model
 
     # For the window
 
@@ -80,9 +73,9 @@ class TimelinePanel(QWidget):
                 self.header.export.click,
                 MenuSection.RECORDINGS,
                 "Ctrl+E",
-                tip="Write events to a CSV, JSON or log file",
+                tip="Save the rows as CSV, Markdown, JSON or a log",
                 needs=needs_data,
-                synonyms="events csv json download",
+                synonyms="events csv markdown json download",
             ),
             *self._copier.create_actions(),
         )
@@ -91,38 +84,41 @@ class TimelinePanel(QWidget):
         """Show the events of another cluster or replay."""
         source = self._view.source
         self.header.show_message("")
+        self._wanted = selected
         self.incidents.show_source(source)
-        self.events.show_source(source, self.header.filter, selected)
-        self._update_status()
+        self._show_filter()
 
     def reload(self) -> None:
         """Show events that were added before the first one."""
         self.incidents.show_source(self._view.source)
-        if self.events.feed.is_at_oldest:
-            self.events.show_filter(self.header.filter)
 
-    def set_instant(self, at_ns: int | None) -> None:
-        """Mark the time that a replay shows, and follow it until the user scrolls away; None for none."""
-        self.events.set_instant(at_ns)
+    def show_range(self, span_ns: tuple[int, int] | None) -> None:
+        """List only the time range that was selected on the graphs; None for no limit."""
+        self._range_ns = span_ns
+        self._show_filter()
+
+    def set_instant(self, _at_ns: int | None) -> None:
+        """Follow the time that a replay shows."""
         if self.incident_list.isVisible():
-            self.incidents.refresh()
+            self._update_rows()
 
     def select(self, number: int) -> None:
         """Select this event, for example because it was selected on a graph."""
         if not self.incident_list.select(number):
+            self._wanted = number
             self.header.choose_tab(Tab.ALL)
-        self.events.select(number)
 
     def refresh(self) -> None:
         """Show what arrived."""
         if not self.isVisible():
             return
         view = self._view
-        is_held = view.is_paused or (self.incident_list.is_scrolled and not view.is_replay)
+        # Messages arrive so fast that a selected one would leave the view.
+        is_reading = self.header.tab is Tab.ALL and self.incident_list.selectionModel().hasSelection()
+        is_held = view.is_paused or ((self.incident_list.is_scrolled or is_reading) and not view.is_replay)
         if not is_held or view.is_past_incident:
-            self.incidents.refresh()
+            self._update_rows()
         self.incident_list.show_unseen(self.incidents.count_unseen() if is_held else 0)
-        self.events.refresh()
         self._update_status()
 
     def show_only_node(self, node: str) -> None:
@@ -137,13 +133,12 @@ class TimelinePanel(QWidget):
 
     def point(self, at_ns: int | None) -> None:
         """Highlight the row that is nearest to a time under the pointer on a graph; None for none."""
-        if self.events.isVisible():
-            self.events.point(at_ns)
+        if self.header.tab is Tab.ALL:
+            self.incident_list.point(at_ns)
 
     def close_files(self) -> None:
         """Close the journal. Nothing can be shown after that."""
         self.incidents.close()
-        self.events.close_files()
 
     def open_export(self) -> ExportDialog | None:
         """Open the export dialog; None if there is nothing to export."""
@@ -157,61 +152,67 @@ class TimelinePanel(QWidget):
 
     def _scopes(self) -> list[ExportScope]:
         """Return what can be exported, the most specific first."""
-        view, scopes = self._view, []
-        entry = self.incidents.entry_at(self.incident_list.currentIndex())
-        if (story := view.story) is not None:
-            scopes.append(self._period_scope("This incident and the time around it", story.range_ns))
-        elif entry is not None and entry.incident is not None and self.header.tab is not Tab.ALL:
-            name = f"All events around “{entry.strong.rstrip('.')}”"
-            scopes.append(ExportScope(name, self.incidents.events_filter(entry)))
-        listed = self.header.filter
-        if listed != EVERYTHING:
-            scopes.append(ExportScope("Events that match the filter", listed))
+        scopes = [ExportScope("The rows shown", self._filter(), self.incident_list.rows())]
         visible = self.visible_ns()
         if visible is not None:
-            scopes.append(self._period_scope("Visible range", visible))
+            scopes.append(self._period_scope("All events in the visible range", visible))
+        if self.header.filter != EVERYTHING:
+            scopes.append(ExportScope("All recorded messages that match the filter", self.header.filter))
         return [*scopes, ExportScope("Everything recorded", EVERYTHING)]
 
     def _period_scope(self, name: str, span_ns: tuple[int, int]) -> ExportScope:
         since, until = (row_time_text(at_ns, self._view.now_ns, self._view.times) for at_ns in span_ns)
         return ExportScope(f"{name}, {since} to {until}", EventFilter(since_ns=span_ns[0], until_ns=span_ns[1]))
 
-    def event_menu(self, row: int) -> QMenu:
+    def event_menu(self, index: QModelIndex) -> QMenu:
         """Return what a right click on that row offers."""
-        return event_menu(row, self._copier, self.header.filter, self.header.choose, self.events.toggle, self)
+        row = self.incidents.row_at(index)
+        return event_menu(row.event if row else None, self._copier, self.header.filter, self.header.choose, self)
+
+    def _filter(self) -> EventFilter:
+        """Return the typed filter. Unless it has times of its own, it gets those of the graphs."""
+        typed = self.header.filter
+        if typed.since_ns is not None or typed.until_ns is not None:
+            return typed
+        if self._range_ns is not None:
+            return replace(typed, since_ns=self._range_ns[0], until_ns=self._range_ns[1])
+        if self.header.tab is Tab.ALL and (visible := self.visible_ns()) is not None:
+            # Whole seconds, so that a moving axis does not start a query per frame.
+            since_ns, until_ns = (at_ns // NS * NS for at_ns in visible)
+            return replace(typed, since_ns=since_ns, until_ns=until_ns + NS if self._view.is_replay else None)
+        return typed
 
     # Slots
 
-    def _show_tab(self) -> None:
-        page = self.events if self.header.tab is Tab.ALL else self.incident_list
-        self._pages.setCurrentWidget(page)
-        self.setFocusProxy(page)
-        self._show_filter()
+    def _update_rows(self) -> None:
+        self.incidents.refresh()
+        if not self.incidents.messages.is_searching:  # a fast replay would cancel every query
+            self.incidents.show_filter(self._filter(), self.header.tab)
 
     def _show_filter(self) -> None:
-        header = self.header
-        self.incidents.show_filter(header.filter, has_changes=header.tab is not Tab.INCIDENTS)
-        if header.tab is Tab.ALL:
-            self.events.show_filter(header.filter)
+        self.incidents.show_filter(self._filter(), self.header.tab)
+        self.incident_list.expand_matches()
+        self._update_status()
+
+    def _rows_changed(self) -> None:
+        if self._wanted is not None and self.incidents.entry_of(self._wanted) is not None:
+            wanted, self._wanted = self._wanted, None
+            self.incident_list.select(wanted)
         self._update_status()
 
     def _update_status(self) -> None:
-        """Write how many rows match beside the search field."""
-        header, feed = self.header, self.events.feed
+        """Write what limits the rows beside the search field."""
+        header, count = self.header, len(self.incidents.entries)
         header.show_incidents(self.incidents.total)
         self.incident_list.show_notice(self._incident_notice())
-        is_events = header.tab is Tab.ALL
-        header.stop.setVisible(is_events and feed.can_stop)
-        if header.filter == EventFilter():
-            header.show_count("")
-            return
-        count = len(self.model.rows.numbers) if is_events else len(self.incidents.entries)
-        text = f"{count_text(count)} match" if count == 1 else f"{count_text(count)} matches"
-        if is_events and feed.is_searching:
-            at_ns = feed.searched_ns
-            text += ", searching…" if at_ns is None else f", searching {date_time_text(at_ns, self._view.times)}…"
-        elif is_events and not feed.is_at_oldest:
-            text = f"more than {text}"
+        if header.tab is Tab.ALL and self.incidents.messages.is_searching:
+            text = "searching…"
+        elif header.tab is Tab.ALL and count >= MAX_MESSAGES:
+            text = f"newest {count_text(count)}; zoom in for others"
+        elif self._range_ns is not None:
+            text = f"{count_text(count)} in the selected range"
+        else:
+            text = "" if header.filter == EVERYTHING else f"{count_text(count)} {'match' if count == 1 else 'matches'}"
         header.show_count(text)
 
     def _incident_notice(self) -> str:
@@ -220,6 +221,9 @@ class TimelinePanel(QWidget):
         source = self._view.source
         if source is None:
             return "Not connected."
+        if self.header.tab is Tab.ALL or self._range_ns is not None:
+            found = "No events" if self.header.filter == EVERYTHING else "No events match the filter"
+            return "Searching…" if self.incidents.messages.is_searching else f"{found} in this time range."
         if self.header.tab is Tab.TIMELINE:
             is_filtered = self.header.filter != EventFilter()
             return "No rows match the filter. Try All messages." if is_filtered else "Waiting for the first message."
@@ -235,7 +239,7 @@ class TimelinePanel(QWidget):
         )
 
     def _follow_present(self) -> None:
-        self.events.pause(False)
+        self.incident_list.selectionModel().clear()
         self.incident_list.scrollToTop()
         self.incidents.refresh()
 
@@ -249,24 +253,17 @@ class TimelinePanel(QWidget):
         if not value:
             QTimer.singleShot(0, self, self.refresh)  # the value also changes while the rows are laid out
 
-    def _show_menu(self, row: int, at: QPoint) -> None:
-        menu = self.event_menu(row)
-        if not menu.isEmpty():
-            menu.popup(at)
-
-    def _history(self) -> Path | None:
-        source = self._view.source
-        return None if source is None else source.history
+    def _show_menu(self, at: QPoint) -> None:
+        if (index := self.incident_list.indexAt(at)).isValid():
+            self.event_menu(index).popup(self.incident_list.viewport().mapToGlobal(at))
 
     def _build(self) -> None:
-        self._pages.addWidget(self.incident_list)
-        self._pages.addWidget(self.events)
         column = QVBoxLayout(self)
         column.setContentsMargins(0, 0, 0, 0)
         column.setSpacing(0)
         column.addWidget(self.header)
         # The rows have their own margins, because their background is wider than their text.
-        self._list_layout.addWidget(self._pages)
+        self._list_layout.addWidget(self.incident_list)
         column.addLayout(self._list_layout, 1)
         self.setFocusProxy(self.incident_list)
         # The bottom margin depends on the height, so it must not determine the minimum height.
@@ -281,24 +278,20 @@ class TimelinePanel(QWidget):
         self._list_layout.setContentsMargins(MARGIN - OUTDENT, 0, 0, max(0, height % row))
 
     def _connect(self) -> None:
-        header, events, incidents = self.header, self.events, self.incident_list
-        header.tab_changed.connect(self._show_tab)
+        header, incidents = self.header, self.incident_list
+        header.tab_changed.connect(incidents.scrollToTop)
+        header.tab_changed.connect(self._show_filter)
         header.filter_changed.connect(self._show_filter)
         header.export_requested.connect(self.open_export)
-        header.stop_requested.connect(events.feed.stop)
         header.left.connect(self.setFocus)
-        events.changed.connect(self._update_status)
-        self.incidents.layoutChanged.connect(self._update_status)
-        events.feed.failed.connect(lambda sentence: header.show_message(sentence, is_error=True))
-        events.live_requested.connect(self._show_newest)
+        self.incidents.layoutChanged.connect(self._rows_changed)
+        self.incidents.failed.connect(lambda sentence: header.show_message(sentence, is_error=True))
         incidents.newer.clicked.connect(self._show_newest)
         incidents.verticalScrollBar().valueChanged.connect(self._scrolled)
-        events.pointed.connect(self.pointed)
-        events.table.menu_requested.connect(self._show_menu)
-        events.table.copy_requested.connect(self._copier.text)
-        for part in (events, incidents):
-            part.event_activated.connect(self.event_activated)
-            part.inspect_requested.connect(self.inspect_requested)
-        self._view.paused.connect(events.pause)
+        incidents.pointed.connect(self.pointed)
+        incidents.customContextMenuRequested.connect(self._show_menu)
+        incidents.copy_requested.connect(self._copier.text)
+        incidents.event_activated.connect(self.event_activated)
+        incidents.inspect_requested.connect(self.inspect_requested)
         self._view.present_requested.connect(self._follow_present)
         self._view.appearance_changed.connect(incidents.viewport().update)

@@ -25,7 +25,7 @@ _TWO_LINES_PX: Final = 58
 
 
 class PaintedRow(NamedTuple):
-    """What a row shows. `strong` comes first in the sentence; only `quiet` is cut if there is no room.
+    """What a row shows. `strong` comes first in the sentence; if it `is_bold`, it is cut before `quiet` is.
 
     symbol:    "" for none; a line from the symbol above if the row `is_inside` an incident
     events:    what is below it, beside an arrow; "" for nothing
@@ -120,13 +120,16 @@ class RowDelegate(QStyledItemDelegate):
         if row.events:
             painter.setPen(theme.text_tertiary)
             _draw_text(painter, right - _CHEVRON_PX - plain_metrics.horizontalAdvance(row.events), area, row.events)
-            end = right - COUNT_PX
+            end = right - _CHEVRON_PX - plain_metrics.horizontalAdvance(f" {row.events}")
         if row.duration:
             painter.setPen(quiet)
             width = plain_metrics.horizontalAdvance(row.duration)
             _draw_text(painter, right - duration_px - width, area, row.duration)
             end = right - duration_px - width - ICON_PX
-        strong = bold_metrics.elidedText(row.strong, Qt.TextElideMode.ElideRight, end - left)
+        # The impact on writes matters more than the end of an incident's title.
+        kept = plain_metrics.horizontalAdvance(f"  {row.quiet}") if row.is_bold and row.quiet else 0
+        room = max(end - left - kept, (end - left) / 4)
+        strong = bold_metrics.elidedText(row.strong, Qt.TextElideMode.ElideRight, room)
         if strong:
             painter.setFont(bold)
             painter.setPen(theme.text_tertiary if row.is_faint else theme.text)

@@ -134,6 +134,7 @@ class WritingDialog(ModalDialog):
             self._show_message(sentence, kind=kind)
 
     def _show_progress(self, done: float) -> None:
+        self.progress.setRange(0, _PROGRESS_STEPS if done else 0)  # the total is unknown while it is counted
         self.progress.setValue(round(done * _PROGRESS_STEPS))
 
     def _set_writing(self, *, is_writing: bool) -> None:

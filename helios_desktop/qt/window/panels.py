@@ -1,12 +1,10 @@
 """The page that shows a cluster: its nodes, graphs and events on one time axis, and details at the right."""
 
-from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QSettings, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QGridLayout, QHBoxLayout, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import DemoAccess
-from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.system.tasks import Tasks
@@ -55,7 +53,7 @@ class Panels(QWidget):
         self.graph_actions = GraphActions(self.charts)
         self.timeline = TimelinePanel(view, tasks)
         self.graph_list = GraphList(self.charts)
-        self.inspector = EventDetails(view, tasks, self._find_older)
+        self.inspector = EventDetails(view, tasks, self.timeline.incidents.read)
         self.demo = DemoPanel(view, tasks)
         self.faults = FlatButton("Other faults…")
         self._main = QWidget()
@@ -239,6 +237,7 @@ class Panels(QWidget):
 
     def _clear_selection(self) -> None:
         self.timeline.header.choose(EventFilter())
+        self.timeline.show_range(None)
         if self.side.is_open("inspector"):
             self.side.close_page()
 
@@ -246,16 +245,6 @@ class Panels(QWidget):
         self.header.refresh()
         if key == "node":
             self._view.open_node(None)
-
-    def _filter_time(self, span_ns: tuple[int, int] | None) -> None:
-        """Show only the events of the time range that was selected on the graphs."""
-        since_ns, until_ns = span_ns or (None, None)
-        header = self.timeline.header
-        header.choose(replace(header.filter, since_ns=since_ns, until_ns=until_ns))
-
-    def _find_older(self, number: int) -> Event | None:
-        """Return an event that is no longer in memory, from the journal."""
-        return self.timeline.model.cache.event(number)
 
     def _build(self) -> None:
         for key, page in (("why", self.why), ("node", self.node), ("inspector", self.inspector), ("demo", self.demo)):
@@ -300,7 +289,7 @@ class Panels(QWidget):
         range_menu.show_range(view.times)
         self.charts.range.changed.connect(self.header.refresh)
         self.charts.heights_changed.connect(self._share_height)
-        self.charts.range_selected.connect(self._filter_time)
+        self.charts.range_selected.connect(self.timeline.show_range)
         self.charts.event_activated.connect(self.seek)
         self.inspector.event_activated.connect(self.seek)
         self.timeline.event_activated.connect(self._seek_listed)

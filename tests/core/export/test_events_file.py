@@ -108,7 +108,7 @@ def test_csv_and_log_have_only_the_events(tmp_path: Path, many: list[Event], fil
 @pytest.mark.parametrize("file_format", Format)
 def test_export_without_events_is_a_valid_file(tmp_path: Path, file_format: Format) -> None:
     assert write(tmp_path / "out", [], file_format) == 0
-    assert (tmp_path / "out").read_text().count("\n") == (file_format is not Format.LOG)
+    assert (tmp_path / "out").read_text().count("\n") == {Format.LOG: 0, Format.MARKDOWN: 2}.get(file_format, 1)
 
 
 def test_frames_have_the_original_text(tmp_path: Path) -> None:

@@ -15,9 +15,10 @@ from hypothesis import strategies as st
 from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line
 from helios_desktop.core.export.events_file import (
     Format,
-    event_line,
     log_line,
+    row_line,
 )
+from helios_desktop.core.export.timeline_row import row_of_event
 from helios_desktop.core.model.event import Event, TermChange
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
@@ -53,8 +54,6 @@ def test_log_uses_the_selected_time_zone() -> None:
     winter = Event("term_change", 1_705_314_600 * 10**9, "", "o", "", TermChange(1, 2), tick(0))
     assert log_line(summer, zone).startswith("2024/07/03 11:46:40 ")
     assert log_line(winter, zone).startswith("2024/01/15 11:30:00 ")
-    assert row_of(csv_line(summer, zone))["received_at"] == "2024-07-03T11:46:40.000000000+02:00"
-    assert row_of(csv_line(summer, UTC))["received_at"] == "2024-07-03T09:46:40.000000000Z"
 
 
 def test_log_marks_inferred_events() -> None:
@@ -73,8 +72,8 @@ def test_csv_cell_is_never_a_formula(start: str) -> None:
     hostile = f"{start}1+cmd|'/C calc'!A0"
     body = ServerError(hostile)
     event = Event(hostile, 5, hostile, hostile, hostile, body, Observation("o", 1, 5, Kind.FRAME, "x"))
-    row = row_of(csv_line(event, UTC))
-    assert {row[key] for key in ("timestamp", "reported_by", "node", "type")} == {f"'{hostile}"}
+    row = row_of(csv_line(row_of_event(event, {}), UTC))
+    assert {row[key] for key in ("reported_by", "node", "type")} == {f"'{hostile}"}
     assert not any(cell.startswith(STARTS) for cell in row.values())
 
 
@@ -82,7 +81,7 @@ def test_csv_cell_is_never_a_formula(start: str) -> None:
 def test_csv_preserves_any_text(text: str) -> None:
     text = text.replace("\x00", "")
     event = Event("error", 5, "", text, "", ServerError(text), Observation("o", 1, 5, Kind.FRAME, "x"))
-    row = row_of(csv_line(event, UTC))
+    row = row_of(csv_line(row_of_event(event, {}), UTC))
     assert row["reported_by"].removeprefix("'") == text.removeprefix("'")
     assert json.loads(row["data"]) == {"error": text}
 
@@ -90,21 +89,21 @@ def test_csv_preserves_any_text(text: str) -> None:
 def test_csv_has_a_header_and_crlf_line_endings(events_of: EventsOf) -> None:
     assert csv_header() == ",".join(CSV_COLUMNS) + "\r\n"
     (event,) = events_of({"type": "pong"})
-    assert event_line(event, Format.CSV, UTC).endswith("\r\n")
+    assert row_line(row_of_event(event, {}), Format.CSV, UTC).endswith("\r\n")
 
 
 def test_json_line_has_no_line_break(events_of: EventsOf) -> None:
     (event,) = events_of({"type": "error", "data": {"error": "two\nlines → here"}})
-    line = event_line(event, Format.EVENTS, UTC)
+    line = row_line(row_of_event(event, {}), Format.EVENTS, UTC)
     assert line.endswith("\n")
     assert line.count("\n") == 1
     assert json.loads(line)["data"] == {"error": "two\nlines → here"}
 
 
-def test_csv_times_are_never_empty_and_the_first_is_for_spreadsheets() -> None:
+def test_csv_has_one_time_with_its_zone() -> None:
     event = Event("term_change", 1_720_000_000 * 10**9 + 5, "", "o", "", TermChange(1, 2), tick(0))
-    assert csv_line(event, ZoneInfo("Europe/Berlin")).startswith(
-        "2024-07-03 11:46:40,2024-07-03T11:46:40.000000005+02:00,2024-07-03T11:46:40.000000005+02:00,"
+    assert csv_line(row_of_event(event, {}), ZoneInfo("Europe/Berlin")).startswith(
+        "2024-07-03 11:46:40.000+02:00,notice,"
     )
 
 
@@ -112,14 +111,20 @@ def test_csv_times_are_never_empty_and_the_first_is_for_spreadsheets() -> None:
     ("name", "is_converted"),
     [
         *((name, True) for name in ("0012", "1-2", "3/4", "12e3", "123E45", "1.5", "10:30", "8888888888888888")),
-        *((name, False) for name in ("", "0", "7", "12345", "node-1", "127.0.0.1:8080", "8e9e05c5", "a1", "n.1")),
+        *((name, False) for name in ("0", "7", "12345", "node-1", "127.0.0.1:8080", "8e9e05c5", "a1", "n.1")),
     ],
 )
 def test_csv_name_is_not_converted_to_a_number_or_date(name: str, *, is_converted: bool) -> None:
     event = Event("term_change", 5, "", "o", name, TermChange(1, 2), tick(0))
-    assert row_of(csv_line(event, UTC))["node"] == ("'" if is_converted else "") + name
+    assert row_of(csv_line(row_of_event(event, {}), UTC))["node"] == ("'" if is_converted else "") + name
 
 
 def test_csv_cell_is_cut_at_the_limit_of_excel() -> None:
     event = Event("error", 5, "", "o", "", ServerError("x" * 40_000), Observation("o", 1, 5, Kind.FRAME, "x"))
-    assert max(map(len, row_of(csv_line(event, UTC)).values())) <= 32_767
+    assert max(map(len, row_of(csv_line(row_of_event(event, {}), UTC)).values())) <= 32_767
+
+
+def test_markdown_escapes_markup_from_a_server() -> None:
+    event = Event("error", 0, "", "o", "a|\nb", ServerError("![x](y) <b>"), tick(0))
+    line = row_line(row_of_event(event, {}), Format.MARKDOWN, UTC)
+    assert r"| a\| b | a\| b reported an error: !\[x\](y) \<b\> |" in line

@@ -179,12 +179,6 @@ def test_page_has_the_newest_events(journal: SearchableJournal) -> None:
     assert (page.first, page.end, page.is_last) == (5, NEWEST, False)
 
 
-def test_repeated_events_are_marked(journal: SearchableJournal) -> None:
-    journal.add([error(1, "a"), error(2, "a"), error(3, "b"), error(4, "b", "node2"), error(5, "b", "node2")])
-    page = journal.search(EventFilter()).older(NEWEST, 10)
-    assert page.repeats.tolist() == [False, True, False, False, True]
-
-
 @pytest.mark.parametrize("count", [5, 40])
 def test_prefix_finds_all_words_that_begin_with_it(journal: SearchableJournal, count: int) -> None:
     ends = ["", "é", "中", *map(str, range(count))]
@@ -200,7 +194,6 @@ def test_empty_page_says_how_far_it_searched(journal: SearchableJournal, monkeyp
     search = journal.search(EventFilter(pattern="needle"))
     first = search.older(NEWEST, 10)
     assert (len(first.numbers), first.first, first.is_last) == (0, 2, False)
-    assert first.searched_ns == error(2).at_ns
     pages = older_pages(search, 10)
     assert numbers(pages) == [1]
 

@@ -80,7 +80,7 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Sto
     (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
     page.show_event(lost)
     await until(lambda: "Loading…" not in text_of(page))
-    assert "+1.9 s\nnode1 → node2, term 5 (end)" in text_of(page)
+    assert "+1.9 s\nnode2 became leader, term 5 (end)" in text_of(page)
     spy = QSignalSpy(page.event_activated)
     page.text.anchorClicked.emit(QUrl(f"event:{elected}"))
     assert spy.at(0) == [elected]

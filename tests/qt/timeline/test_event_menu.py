@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
-from PySide6.QtTest import QAbstractItemModelTester, QSignalSpy, QTest
+from PySide6.QtTest import QSignalSpy, QTest
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -22,7 +22,6 @@ from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline import event_menu
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
@@ -51,28 +50,25 @@ def panel(qtbot: QtBot, tmp_path: Path) -> Iterator[TimelinePanel]:
     view = ViewContext(DARK, TimeStyle.UTC)
     made = TimelinePanel(view, strict_tasks())
     qtbot.addWidget(made)
-    made.resize(900, 400)
+    made.resize(900, 600)
     made.show()
     view.show(Recorded(ClusterConfig("Demo", (parse_address("gw:80"),), Credentials()), recording.path))
     made.show_source()
     made.header.choose_tab(Tab.ALL)
-    qtbot.waitUntil(lambda: made.model.rowCount() == 9 and not made.events.feed.is_searching)
+    qtbot.waitUntil(lambda: made.incidents.rowCount() == 12)
     yield made
-    worker = made.events.feed.worker
     made.close_files()
-    if worker is not None:
-        worker.join(10)
     recording.close()
 
 
 def click(panel: TimelinePanel, row: int, modifier: Qt.KeyboardModifier = Qt.KeyboardModifier.NoModifier) -> None:
-    place = panel.events.table.visualRect(panel.model.index(row)).center()
-    QTest.mouseClick(panel.events.table.viewport(), Qt.MouseButton.LeftButton, modifier, place)
+    place = panel.incident_list.visualRect(panel.incidents.index(11 - row, 0)).center()
+    QTest.mouseClick(panel.incident_list.viewport(), Qt.MouseButton.LeftButton, modifier, place)
 
 
 def copied(panel: TimelinePanel, title: str) -> list[str]:
     """What the menu puts on the clipboard, line by line."""
-    menu = panel.event_menu(1)
+    menu = panel.event_menu(panel.incidents.index(1, 0))
     next(action for action in menu.actions() if action.text().partition("\t")[0] == title).trigger()
     return QGuiApplication.clipboard().text().splitlines()
 
@@ -83,40 +79,39 @@ def test_inspector_shows_the_last_clicked_of_several_selected_rows(panel: Timeli
     click(panel, 3, SHIFT)
     click(panel, 6, CTRL)
     assert [activated.at(place)[0] for place in range(activated.count())] == [2, 4, 7]
-    QTest.keyClick(panel.events.table, Qt.Key.Key_C, CTRL)
+    QTest.keyClick(panel.incident_list, Qt.Key.Key_C, CTRL)
     lines = QGuiApplication.clipboard().text().splitlines()
-    assert [line.rpartition("fault ")[2] for line in lines] == ["1", "2", "3", "6"]
-    assert lines[0].startswith("2023-11-14 22:13:21.000000007 UTC")
+    assert [line.rpartition("fault ")[2] for line in lines] == ["6", "3", "2", "1"]
+    assert lines[-1] == "2023-11-14 22:13:21.000+00:00  node1  node1 reported an error: fault 1"
 
 
 def test_selection_stays_while_other_rows_are_added_and_removed(panel: TimelinePanel) -> None:
     click(panel, 1)
     click(panel, 3, SHIFT)
-    panel.model.expand(8)
+    panel.show_range((START_NS, START_NS + 5 * STEP_NS))
     panel.set_instant(START_NS)
     assert len(copied(panel, "Copy as text")) == 3
 
 
 def test_json_has_all_details_of_each_event_including_repeats(panel: TimelinePanel) -> None:
     click(panel, 7)
-    click(panel, 8, SHIFT)
-    assert "×4" in copied(panel, "Copy as text")[1]
+    click(panel, 11, SHIFT)
     records = [json.loads(line) for line in copied(panel, "Copy as JSON")]
-    assert [record["data"]["error"] for record in records] == ["fault 7", *["again"] * 4]
+    assert [record["data"]["error"] for record in records] == [*["again"] * 4, "fault 7"]
     assert [json.loads(line)["type"] for line in copied(panel, "Copy raw message")] == ["error"] * 5
 
 
-def test_copied_command_finds_the_same_events(panel: TimelinePanel) -> None:
+def test_copied_command_finds_the_same_events(panel: TimelinePanel, tmp_path: Path) -> None:
     click(panel, 1)
     click(panel, 4, CTRL)
     panel._copier.json()
     chosen = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
     (command,) = copied(panel, "Copy as command")
     program, *arguments = shlex.split(command)
-    assert (program, *parse(arguments).params["names"]) == ("helios-desktop", str(panel._history()))
+    assert (program, *parse(arguments).params["names"]) == ("helios-desktop", str(tmp_path / "it's mine.journal"))
     with redirect_stdout(io.StringIO()) as out:
         assert asyncio.run(run([*arguments, "--json"])) == 0
-    assert [json.loads(line) for line in out.getvalue().splitlines()] == chosen
+    assert [json.loads(line) for line in out.getvalue().splitlines()] == chosen[::-1]
 
 
 def test_copy_without_a_selection_shows_a_message(panel: TimelinePanel) -> None:
@@ -128,49 +123,11 @@ def test_copy_without_a_selection_shows_a_message(panel: TimelinePanel) -> None:
         assert panel.header.message.text() == "Nothing to copy: select a row first."
 
 
-def test_too_many_events_for_the_clipboard_are_not_copied(
-    panel: TimelinePanel, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(event_menu, "MAX_COPIED", 9)
-    QGuiApplication.clipboard().setText("before")
-    panel.events.table.selectAll()
-    assert copied(panel, "Copy as JSON") == ["before"]
-    assert "12 events are too many" in panel.header.message.accessibleName()
-    assert len(copied(panel, "Copy as text")) == 9
-
-
 # The crosshair
 
 
 def test_row_under_the_pointer_reports_its_time(panel: TimelinePanel) -> None:
     activated = QSignalSpy(panel.pointed)
-    row = panel.events.table.visualRect(panel.model.index(2)).center()
-    QTest.mouseMove(panel.events.table.viewport(), row)
+    row = panel.incident_list.visualRect(panel.incidents.index(9, 0)).center()
+    QTest.mouseMove(panel.incident_list.viewport(), row)
     assert activated.at(0) == [START_NS + 2 * STEP_NS]
-
-
-def test_row_nearest_to_a_time_is_highlighted_without_scrolling(panel: TimelinePanel) -> None:
-    def marked() -> list[int]:
-        rows = [panel.model.painted(panel.model.index(row)) for row in range(panel.model.rowCount())]
-        return [at for at, row in enumerate(rows) if row is not None and row.is_pointed]
-
-    panel.point(START_NS + 3 * STEP_NS + STEP_NS // 3)
-    assert marked() == [3]
-    panel.resize(900, 120)
-    panel.events.table.scrollToBottom()
-    panel.point(START_NS)  # above what is in view
-    assert marked() == []
-    assert panel.events.table.is_at_end
-    panel.point(START_NS + 100 * STEP_NS)  # after the last of all
-    assert marked() == [8]
-    panel.point(None)
-    assert marked() == []
-
-
-def test_model_passes_the_qt_model_tester_while_rows_are_highlighted(panel: TimelinePanel) -> None:
-    tester = QAbstractItemModelTester(panel.model, QAbstractItemModelTester.FailureReportingMode.Fatal)
-    panel.point(START_NS)
-    panel.model.expand(8)
-    panel.model.collapse(8)
-    panel.point(None)
-    assert tester.model() is panel.model

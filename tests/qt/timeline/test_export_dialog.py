@@ -28,12 +28,12 @@ from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
-from helios_desktop.qt.timeline.incidents import INCIDENT_EVENTS
 from helios_desktop.qt.view import ViewContext
 from tests.core.export.story import NS, START_NS, story, write_journal
 from tests.qt.recordings import Until
 from tests.qt.scene import strict_tasks
 
+NO_PONGS = EventFilter(hidden_types=frozenset({"pong"}))
 AT_NS = 1_700_000_000_000_000_000
 
 
@@ -52,7 +52,7 @@ def monitor() -> Monitor:
 
 
 def dialog_of(qtbot: QtBot, source: ClusterSource, *chosen: EventFilter) -> ExportDialog:
-    scopes = [ExportScope(f"scope {number}", one) for number, one in enumerate(chosen or (INCIDENT_EVENTS, EVERYTHING))]
+    scopes = [ExportScope(f"scope {number}", one) for number, one in enumerate(chosen or (NO_PONGS, EVERYTHING))]
     dialog = ExportDialog(source, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), scopes)
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
@@ -102,10 +102,10 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, unti
     dialog = dialog_of(qtbot, monitor)
     await until(lambda: len(preview_of(dialog).splitlines()) == 3)
     head, first, _second = preview_of(dialog).splitlines()
-    assert head.split() == ["received_at", "severity", "node", "type", "summary"]
-    assert first.split()[1:] == ["notice", "peer_change", "p0", "added"]
+    assert head.split() == ["time", "node", "summary"]
+    assert first.endswith("p0 was added to the cluster")
     await settled()
-    assert dialog.preview_note.text() == "first 2 of 2 rows, 5 of 11 columns"
+    assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 10 columns"
     assert dialog.size_note.text().startswith("2 events, about ")
     dialog.scopes[1].click()
     await until(lambda: len(preview_of(dialog).splitlines()) == 5)
@@ -150,7 +150,7 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     await settled()
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     assert lines[0]["type"] == "meta"
-    assert lines[0]["filter"]["hidden_types"] == sorted(INCIDENT_EVENTS.hidden_types)
+    assert lines[0]["filter"]["hidden_types"] == sorted(NO_PONGS.hidden_types)
     assert [line["summary"] for line in lines[1:]] == ["p0 added", "p2 added"]
     assert written.at(0)[0] == f"Exported 2 events to {path}"
     assert not dialog.isVisible()
@@ -187,7 +187,7 @@ async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Re
     written = QSignalSpy(dialog.written)
     dialog.start()
     await settled()
-    assert written.at(0)[0] == f"Exported 121 raw messages to {path}"
+    assert written.at(0)[0] == f"Exported 61 raw messages to {path}"
 
 
 async def test_missing_folder_is_reported_inline_and_can_be_retried(

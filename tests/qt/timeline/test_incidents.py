@@ -18,6 +18,7 @@ from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.state import BlindSpan, ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.change_text import change_text, incident_lines
 from helios_desktop.core.model.event import (
     Event,
     Fact,
@@ -42,7 +43,6 @@ from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.timeline.incidents import MAX_LINES, Entry, entry_duration_text
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.change_text import change_text, incident_lines
 from tests.core.cluster.incidents.builders import incident_of
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
@@ -251,11 +251,11 @@ def test_empty_list_says_why(incidents: Incidents) -> None:
     assert view.accessibleDescription() == "No incidents match the filter."
 
 
-def test_filter_by_type_leads_to_the_events(incidents: Incidents) -> None:
-    incidents.add(change(12, "a"), incident(13))
-    incidents.panel.header.choose(EventFilter(types=frozenset({"peer_change"})))
+def test_filter_by_a_periodic_type_leads_to_all_messages(incidents: Incidents) -> None:
+    incidents.add(replace(change(12, "a"), type="pong"), incident(13))
+    incidents.panel.header.choose(EventFilter(types=frozenset({"pong"})))
     assert incidents.panel.header.tab is Tab.ALL
-    assert tuple(incidents.panel.model.rows.numbers) == (0,)
+    assert [entry.number for entry in incidents.model.entries] == [0]
 
 
 def test_time_without_data_is_a_row(incidents: Incidents) -> None:
@@ -306,22 +306,21 @@ def test_first_leader_whose_election_was_seen_did_not_lead_at_the_start(timeline
     assert sentences(timeline)[::2] == ["node1 became leader, term 1", "Monitoring started."]
 
 
-def test_timeline_has_changes_with_one_row_per_node_for_repeats_and_its_start(timeline: Incidents) -> None:
+def test_timeline_has_changes_with_one_row_for_all_snapshots_and_its_start(timeline: Incidents) -> None:
     timeline.add(event(0, "leader_change", LeaderChange(None, "node1", 1)), snapshot(1, "node1"), snapshot(2, "node2"))
     timeline.add(event(5, "peer_change", PeerChange("node3", "removed"), "node3"), snapshot(6, "node1"))
     timeline.add(snapshot(7, "node1"))
     assert sentences(timeline) == [
-        "node1 took a snapshot at index 7: 2 kB in 41 ms, 2 earlier",
+        "node1 took a snapshot at index 7: 2 kB in 41 ms, 3 earlier",
         "node3 was removed from the cluster.",
-        "node2 took a snapshot at index 2: 2 kB in 41 ms",
         "Monitoring started. node1 was leader, term 1.",
     ]
-    assert [line.split()[6] for line in timeline.lines(0)] == ["6:", "1:"]
+    assert [line.split()[6] for line in timeline.lines(0)] == ["6:", "2:", "1:"]
     assert timeline.model.total == 0
 
 
 def test_row_stays_selected_and_expanded_when_a_repeat_moves_it(timeline: Incidents) -> None:
-    timeline.add(snapshot(1, "node1"), snapshot(2, "node1"), snapshot(3, "node2"))
+    timeline.add(snapshot(1, "node1"), snapshot(2, "node1"), change(3, "a"))
     view, model = timeline.panel.incident_list, timeline.model
     view.expand(model.index(1, 0))
     view.setCurrentIndex(model.index(0, 0, model.index(1, 0)))
@@ -370,7 +369,7 @@ def test_newest_incident_is_expanded_until_the_list_is_full(timeline: Incidents)
     for at_s in (10, 100):
         timeline.add(change(at_s + 1, "a"), incident(at_s, until_s=at_s + 5))
     assert [view.isExpanded(model.index(row, 0)) for row in range(2)] == [True, False]
-    timeline.add(*(snapshot(200, f"node{number}") for number in range(10)))
+    timeline.add(*(replace(change(200, "a"), node=f"node{number}") for number in range(10)))
     assert not any(view.isExpanded(model.index(row, 0)) for row in range(model.rowCount()))
 
 

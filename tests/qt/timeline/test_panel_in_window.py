@@ -63,12 +63,9 @@ async def test_time_under_the_pointer_is_marked_in_graphs_and_list(window: MainW
     window.pacer.refresh()
     timeline, charts = window.panels.timeline, window.panels.charts
     timeline.header.choose_tab(Tab.ALL)
-    table, model = timeline.events.table, timeline.model
-    last = model.rowCount() - 1
-    QTest.mouseMove(table.viewport(), table.visualRect(model.index(last)).center())
-    row = model.row_at(last)
-    assert row is not None
-    assert charts.pointed_ns == row.at_ns
-    charts.pointed.emit(row.at_ns)
-    rows = [model.painted(model.index(row)) for row in range(model.rowCount())]
-    assert sum(row is not None and row.is_pointed for row in rows) == 1
+    rows, newest = timeline.incident_list, timeline.incidents.index(0, 0)
+    QTest.mouseMove(rows.viewport(), rows.visualRect(newest).center())
+    assert charts.pointed_ns == rows.rows()[0].at_ns
+    charts.pointed.emit(charts.pointed_ns)
+    painted = [rows._painted(newest.siblingAtRow(row)) for row in range(timeline.incidents.rowCount())]
+    assert sum(row is not None and row.is_pointed for row in painted) == 1

@@ -298,14 +298,13 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
     timeline.header.choose_tab(Tab.ALL if held == "messages" else Tab.TIMELINE)
     watching.pacer.refresh()
     watching.grab()
-    rows = timeline.events.table if held == "messages" else timeline.incident_list
-    turn_wheel(panels.charts if held == "graphs" else rows.viewport(), -1 if held == "timeline" else 1)
+    rows = timeline.incident_list
+    turn_wheel(panels.charts if held == "graphs" else rows.viewport(), 1 if held == "graphs" else -1)
     panels.charts.refresh()
     first, axis = rows.indexAt(QPoint()).data(), panels.charts.visible_ns()
 
     stop_all(live)
     watching.pacer.refresh()
-    timeline.events.refresh()
     assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
     assert all(tile.tile.is_lost for tile in panels.nodes.tiles.values())
     if held == "graphs":

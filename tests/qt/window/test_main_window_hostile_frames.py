@@ -64,7 +64,7 @@ async def test_hostile_messages_do_not_break_any_panel(
         if step % 3 == 0:
             graphs.selection.show(list(graphs.selection.titles))
             window.pacer.refresh()
-            window.panels.inspector.show_event(timeline.model.rows.numbers.tolist()[-1])
+            window.panels.inspector.show_event(timeline.incidents.entries[0].number or 0)
             await asyncio.sleep(0)  # paints; a nested loop would disturb the tasks of the window
     window.close()
     await window.shut_down()

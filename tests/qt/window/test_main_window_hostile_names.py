@@ -59,7 +59,7 @@ async def test_no_name_is_taken_for_markup(
     graphs.selection.show(list(graphs.selection.titles))
     window.panels.graph_actions.show_table()
     window.commands["verdict.why"].trigger()
-    timeline.event_activated.emit(timeline.model.rows.numbers.tolist()[-1])
+    timeline.event_activated.emit(timeline.incidents.entries[0].number or 0)
     assert [text for text in as_markup(window) if PICTURE in text] == []
     window.close()
     await window.shut_down()

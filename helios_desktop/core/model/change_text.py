@@ -47,6 +47,11 @@ class ChangeLine(NamedTuple):
     text: str
     times: int = 1
 
+    @property
+    def counted_text(self) -> str:
+        """The text, with the number of times if there were several."""
+        return self.text + (f" ×{count_text(self.times)}" if self.times > 1 else "")
+
 
 def change_text(event: Event, subject: str) -> tuple[str, str]:
     """Return what happened to `subject`, and the rest of the sentence, without a full stop."""
@@ -78,7 +83,8 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
         case LeaderLost():
             return f"{subject} lost leadership:", body.reason
         case PeerChange(event_type="added" | "removed"):
-            what = f"{subject} was {'added to' if body.event_type == 'added' else 'removed from'} the cluster"
+            verb = "added to" if body.event_type == "added" else "removed from"
+            what = f"{body.peer_id or subject} was {verb} the cluster"
             return what, f"at {body.peer_address}" if body.peer_address else ""
         case NodeRestarted():
             # The row has the time of the report that showed it.
@@ -111,6 +117,8 @@ def _in_term(what: str, term: int | None) -> tuple[str, str]:
 
 def subject_of(event: Event, titles: Mapping[str, str]) -> str:
     """Return the node that an event is about, otherwise the title of the server that reported it."""
+    if event.type in ("term_change", "subscription", "monitor_suspended"):
+        return event.node  # it does not matter whose message showed these
     return event.node or titles.get(event.observer, event.observer)
 
 
