@@ -17,6 +17,7 @@ from helios_desktop.core.export.timeline_row import TimelineRow, row_of_event
 from helios_desktop.core.model.change_text import ChangeLine, change_line, incident_lines, subject_of
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import row_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.incident_list import BEGIN_TYPES
@@ -415,13 +416,14 @@ class IncidentModel(QAbstractItemModel):
         is_shown = view.incident is not None and entry.key == ("incident", view.incident.key)
         if not entry.earlier:
             self._lines(entry)
+        is_routine = self._tab is Tab.ALL and entry.severity is Severity.INFO
         count = line_count_text(entry)
         return PaintedRow(
             row_time_text(entry.since_ns, self._today_ns, view.times, digits=int(self._tab is Tab.ALL)),
             entry.symbol,
             lasting_colour(entry.symbol, view.theme) if entry.is_lasting or is_shown else view.theme.text_tertiary,
-            entry.strong,
-            entry.quiet,
+            "" if is_routine else entry.strong,
+            f"{entry.strong} {entry.quiet}" if is_routine else entry.quiet,
             entry_duration_text(entry, self._until_ns),
             count,
             is_bold=entry.incident is not None,

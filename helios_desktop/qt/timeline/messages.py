@@ -17,7 +17,7 @@ from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.qt.event_rows import JournalWorker, Priority
 from helios_desktop.qt.timeline.incidents import Entry, event_entry
 
-MAX_MESSAGES: Final = 1_000
+MAX_MESSAGES: Final = 500
 _MAX_SEARCHED_AT_ONCE: Final = 3_000
 """The window waits while memory is searched, so older events are left to the journal's thread."""
 
@@ -49,6 +49,9 @@ class Messages:
             found = _matches(((number, log[number]) for number in reversed(numbers)), chosen, titles)
             kept = [] if is_new else self.entries
             self.entries = (found + kept)[:MAX_MESSAGES]
+        elif is_new:  # rows that still match stay until the answer, so that a replay does not flicker
+            matcher = TextMatcher(chosen)
+            self.entries = [entry for entry in self.entries if entry.as_row(0).matches(chosen, matcher)]
         self.entries = [entry for entry in self.entries if chosen.matches_time(entry.since_ns)]
         self._query, self._since_ns, self._end = query, since_ns, end
         if is_new and self._worker is not None:
@@ -86,5 +89,9 @@ def _matches(events: Iterable[tuple[int, Event]], chosen: EventFilter, titles: M
     entries = (
         (event_entry(("message", number), number, event, event_words(event, titles)), event) for number, event in events
     )
-    found = (entry for entry, event in entries if entry.as_row(0).matches(chosen, matcher, event.observation.text))
+    found = (
+        entry
+        for entry, event in entries
+        if matcher.is_empty or entry.as_row(0).matches(chosen, matcher, event.observation.text)
+    )
     return list(islice(found, MAX_MESSAGES))

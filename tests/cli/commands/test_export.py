@@ -61,7 +61,7 @@ async def test_live_export_contains_the_received_messages(
     path = tmp_path / "out"
     assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, file_format=file_format) == ExitCode.SUCCESS
     text = path.read_text()
-    assert "connection" in text
+    assert "live" in text
     assert "node1" in text
     assert "hunter2" not in text
     assert "The export has" not in err.getvalue()

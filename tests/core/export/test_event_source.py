@@ -86,7 +86,7 @@ def test_all_events_are_read_with_their_evidence(
     assert len(events) > BATCH // 2
     assert any(event.evidence for event in events)
     assert list(map(plain, events_in(EventSource(path)))) == list(map(plain, events))
-    assert observations_in(EventSource(path)) == seen
+    assert observations_in(EventSource(path)) == [one for one in seen if one.kind is not Kind.TICK]
 
 
 TIMES = st.none() | st.integers(START_NS, START_NS + 170 * NS)
@@ -147,7 +147,9 @@ def test_filter_selects_the_observations_behind_the_events(
     selected = {event.observation for event in events if event.type == "leader_change"}
     assert observations_in(EventSource(path), event_filter) == [one for one in seen if one in selected]
     within = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 20 * NS)
-    assert observations_in(EventSource(path), within) == [one for one in seen if within.matches_time(one.received_ns)]
+    assert observations_in(EventSource(path), within) == [
+        one for one in seen if within.matches_time(one.received_ns) and one.kind is not Kind.TICK
+    ]
 
 
 def test_unsaved_events_follow_without_duplicates(
@@ -245,4 +247,6 @@ def test_observations_are_counted_by_kind(recorded: tuple[Path, list[Event], lis
     path, _events, seen = recorded
     with EventSource(path).open(EVERYTHING) as read:
         *_so_far, last = read.count_observations()
-    assert last.by_type == {kind.value: count for kind in Kind if (count := sum(one.kind is kind for one in seen))}
+    assert last.by_type == {
+        kind.value: count for kind in set(Kind) - {Kind.TICK} if (count := sum(one.kind is kind for one in seen))
+    }

@@ -66,6 +66,8 @@ class Timeline:
         """Let events arrive, and the next batch be shown."""
         assert self.view.source is not None
         self.view.source.log.extend(events)
+        self.panel.hide()
+        self.panel.show()
         self.panel.refresh()
         self.panel.grab()
 

@@ -15,6 +15,7 @@ from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, Nod
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage, Votes
 from helios_desktop.core.model.messages import ServerError, StateChange
+from helios_desktop.qt.timeline import row_delegate
 from helios_desktop.qt.timeline.filter_text import parse_filter
 from helios_desktop.qt.timeline.header import Tab
 from tests.qt.timeline.test_incidents import NS, Incidents, event, incident, snapshot
@@ -98,3 +99,11 @@ def test_loss_of_the_quorum_is_listed_and_exported_once(qtbot: QtBot, tmp_path: 
     (sentence,) = exported(timeline, tmp_path, scope=-1)
     assert "Writes" in sentence
     assert "stopped" in sentence
+
+
+def test_long_title_is_cut_before_the_impact_on_writes(qtbot: QtBot, monkeypatch: pytest.MonkeyPatch) -> None:
+    timeline, drawn = Incidents(qtbot), list[str]()
+    monkeypatch.setattr(row_delegate, "_draw_text", lambda _painter, _left, _area, text: drawn.append(text))
+    timeline.add(incident(10, "long-name" * 20, until_s=20))
+    timeline.panel.grab()
+    assert drawn[drawn.index("Writes continued.") - 1].endswith("…")
