@@ -17,6 +17,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.replay import Replay, open_replay
 from helios_desktop.qt.history import replay_controller
 from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, events_of, written
 from tests.qt.scene import NS, FakeDemo, FakeHost, SpyMonitor, Story
@@ -158,11 +159,11 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
 ) -> None:
     def chosen() -> tuple[int | None, str]:
         panel, shown = window.panels.timeline, window.panels.inspector.shown
-        row = panel.events.table.currentIndex().row()
-        return panel.model.number_at(row) if row >= 0 else None, "" if shown is None else shown.type
+        return panel.incidents.number_at(panel.incident_list.currentIndex()), "" if shown is None else shown.type
 
     assert story.monitor.history is not None
     lost, elected = (events_of(story.monitor.history, name)[-1] for name in ("leader_lost", "leader_change"))
+    window.panels.timeline.header.choose_tab(Tab.ALL)
     window.panels.charts.event_activated.emit(lost)
     await until(lambda: chosen() == (lost, "leader_lost"))
     window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
