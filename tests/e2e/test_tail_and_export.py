@@ -86,7 +86,7 @@ def test_live_export_is_in_the_time_zone_of_the_user(shell: Shell, tmp_path: Pat
     path = tmp_path / "events.csv"
     done = shell.run_for(2, "export", "--demo", "--periodic", "--format", "csv", "--out", str(path))
     assert done.returncode == 0, done.stderr
-    with path.open(newline="") as file:
+    with path.open(encoding="utf-8-sig", newline="") as file:
         rows = list(csv.DictReader(file))
     assert any(row["type"] == "status" for row in rows)
     assert all(row["time"].endswith(("+01:00", "+02:00")) for row in rows)
