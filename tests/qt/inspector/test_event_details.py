@@ -66,7 +66,7 @@ async def test_name_of_the_new_leader_keeps_its_first_letter(qtbot: QtBot) -> No
     number = max(number for number in range(log.end) if isinstance(log[number].body, Incident))
     page.show()
     page.show_event(number)
-    assert text_of(page).startswith(f"{made.leader} took over")
+    assert page.title.endswith(f"; {made.leader} took over")
 
 
 async def test_event_is_explained_with_where_to_look(page: EventDetails, recorded: Story, until: Until) -> None:
@@ -80,7 +80,7 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Sto
     (lost,), elected = numbers_of(recorded, "leader_lost"), numbers_of(recorded, "leader_change")[-1]
     page.show_event(lost)
     await until(lambda: "Loading…" not in text_of(page))
-    assert "+1.9 s\nnode1 → node2, term 5 (end)" in text_of(page)
+    assert "+1.9 s\nnode2 became leader, term 5 (end)" in text_of(page)
     spy = QSignalSpy(page.event_activated)
     page.text.anchorClicked.emit(QUrl(f"event:{elected}"))
     assert spy.at(0) == [elected]
