@@ -15,13 +15,21 @@ class MemberColour(NamedTuple):
     stroke: Stroke
 
 
-_COLOURS: Final = (("#2fb3ae", "#087c80"), ("#c592f0", "#8a3fc7"), ("#b9e8a0", "#3f5c0c"))
-"""More colours could not be distinguished from each other, or from those of the leader and of problems."""
+_COLOURS: Final = (
+    ("#2fb3ae", "#087c80"),
+    ("#c592f0", "#8a3fc7"),
+    ("#b9e8a0", "#3f5c0c"),
+    ("#ff8fc0", "#c2257f"),
+    ("#7c7cff", "#2a2aa8"),
+    ("#c4ecff", "#23404f"),
+    ("#45b649", "#12851a"),
+)
+"""None is amber or red, which stand for problems."""
 _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")
 
 
 def member_colours(names: Iterable[str]) -> dict[str, MemberColour]:
-    """Return the colour of each member, by sorted name. Members 4 to 6 are dashed, 7 to 9 dotted; then it repeats.
+    """Return the colour of each member, by sorted name. After seven members, the lines are dashed, then dotted.
 
     names: also the members that were removed, so that the others keep their colours
     """

@@ -2,13 +2,15 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
+from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from PySide6.QtCore import QAbstractTableModel, QModelIndex, QPoint, QPointF, QRectF, Qt
+from PySide6.QtCore import QAbstractTableModel, QBuffer, QModelIndex, QPoint, QPointF, QRectF, Qt
 from PySide6.QtGui import QCursor, QGuiApplication, QKeySequence, QPainter, QPixmap, QShortcut
-from PySide6.QtWidgets import QMenu, QPushButton, QWidget
+from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox, QPushButton, QWidget
 
 from helios_desktop.core.export.csv_columns import table_line
+from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     clock_style,
@@ -20,7 +22,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.graphs.graph import GraphRow
 from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
@@ -151,6 +152,10 @@ class GraphActions:
     def _add_graph_actions(self, menu: QMenu, graph: GraphRow) -> None:
         key = graph.definition.key
         shown = self._panel.shown_keys
+        is_enlarged = self._panel.enlarged == key
+        menu.addAction(
+            "Show all graphs" if is_enlarged else "Enlarge", partial(self._panel.enlarge, None if is_enlarged else key)
+        )
         if key in shown:  # an open node has graphs of its own
             menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
             menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
@@ -158,6 +163,28 @@ class GraphActions:
             menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))
+        menu.addAction("Save as CSV…", lambda: self._ask_path("csv", self._table_text(graph, ",").encode()))
+        menu.addAction("Save as picture…", partial(self._save_picture, graph))
+
+    def _save_picture(self, graph: GraphRow) -> None:
+        buffer = QBuffer()
+        self._picture(graph).save(buffer, "PNG")
+        self._ask_path("png", bytes(buffer.data().data()))
+
+    def _ask_path(self, suffix: str, content: bytes) -> None:
+        dialog = QFileDialog(self._panel, "Save graph", f"graph.{suffix}", f"{suffix.upper()} (*.{suffix})")
+        dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
+        dialog.setAcceptMode(QFileDialog.AcceptMode.AcceptSave)
+        dialog.setDefaultSuffix(suffix)
+        dialog.fileSelected.connect(partial(self._write, content))
+        dialog.open()
+
+    def _write(self, content: bytes, path: str) -> None:
+        try:
+            Path(path).write_bytes(content)
+        except OSError as error:
+            text = f"Graph not saved: {error.strerror}. Choose another folder."
+            QMessageBox(QMessageBox.Icon.Warning, "Save graph", text, parent=self._panel).open()
 
     # Which graphs
 
@@ -201,21 +228,29 @@ class GraphActions:
 
     def copy_data(self, graph: GraphRow) -> None:
         """Copy the visible values: a line per time, a column per line of the graph, separated by tabs."""
+        QGuiApplication.clipboard().setText(self._table_text(graph, "\t"))
+
+    def _table_text(self, graph: GraphRow, separator: str) -> str:
         times = clock_style(self._panel.view.times)
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         table = table_of((at_s, name + unit, repr(value)) for at_s, name, value in graph.values())
         zone = zone_label(times, self._panel.visible_ns()[1])
-        lines = [table_line((f"Time ({zone})", *table.columns), "\t")]
+        lines = [table_line((f"Time ({zone})", *table.columns), separator)]
         for at_s, texts in table.rows:
             at_ns = round(at_s * NS)
-            lines.append(table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times, digits=3)}", *texts), "\t"))
-        QGuiApplication.clipboard().setText(plain_numbers("".join(lines)))
+            lines.append(
+                table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times, digits=3)}", *texts), separator)
+            )
+        return plain_numbers("".join(lines))
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""
+        QGuiApplication.clipboard().setPixmap(self._picture(graph))
+
+    def _picture(self, graph: GraphRow) -> QPixmap:
         panel, view = self._panel, self._panel.view
         area = panel.area_of(graph)
-        whole, axis = QRectF(0, area.top(), panel.width(), area.height()), panel.axis_area
+        whole, axis = QRectF(0, area.top() - 6, panel.width(), area.height() + 12), panel.axis_area.adjusted(0, 4, 0, 0)
         parts = [panel.grab(part.toRect()) for part in (whole, axis)]
         ratio, height = parts[0].devicePixelRatio(), whole.height() + axis.height() + _CAPTION_PX
         picture = QPixmap(round(panel.width() * ratio), round(height * ratio))
@@ -230,7 +265,7 @@ class GraphActions:
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
         draw_text(painter, 0, height - _CAPTION_PX / 2, caption, view.theme.text_secondary, BODY)
         painter.end()
-        QGuiApplication.clipboard().setPixmap(picture)
+        return picture
 
 
 def _column_titles(title: str, lines: set[str]) -> dict[str, str]:

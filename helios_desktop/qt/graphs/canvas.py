@@ -2,17 +2,15 @@
 
 import math
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from PySide6.QtCore import (
     QCoreApplication,
     QEvent,
-    QPoint,
     QPointF,
     QRect,
     QRectF,
     QSettings,
-    QSize,
     Qt,
     QTimer,
     Signal,
@@ -22,6 +20,14 @@ from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.definitions import (
+    LAG,
+    standard_graphs,
+)
+from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
+from helios_desktop.core.graphs.periods import IncidentMark, Period, outage_bands
+from helios_desktop.core.graphs.samples import Span
+from helios_desktop.core.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.core.model.formatting import time_text, zone_label
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
@@ -29,25 +35,22 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.graphs.definitions import (
-    LAG,
-    standard_graphs,
-)
-from helios_desktop.qt.graphs.graph import GraphRow, IncidentFocus, VisibleData
-from helios_desktop.qt.graphs.graph_painter import NAME_GAP_PX, GraphPainter, Look, Marker, paint_outages, spread
-from helios_desktop.qt.graphs.history import History, IncidentMark, Period, outage_bands, start_of
+from helios_desktop.qt.graphs.history import History, start_of
 from helios_desktop.qt.graphs.lanes import BELOW_LINE_PX, Lane, Lanes, blind_since_ns
+from helios_desktop.qt.graphs.legend import NAME_GAP_PX, Legend, Look, Marker, paint_outages, spread
 from helios_desktop.qt.graphs.painting import draw_marker, draw_text
-from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.selection import GraphSelection
-from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.qt.graphs.time_range import VisibleRange
 from helios_desktop.qt.style.measures import WIDE_PX, Measures, measures_for
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.painting import measure_text
+from helios_desktop.qt.wording.absences import graph_absence
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
+
+if TYPE_CHECKING:
+    from helios_desktop.qt.graphs.plot import Plot
 
 AXIS_PX: Final = 20
 GAP_PX: Final = 16
@@ -96,7 +99,9 @@ class GraphCanvas(QWidget):
         """What the graphs were last drawn from. `GraphRow.update` computes any other graph from it."""
         self._history = History(self.redraw)
         self._look = Look(view.theme, self._measures, view.times, view.names, {}, (), ())
-        self.drawn: Sequence[GraphPainter] = ()
+        self.drawn: Sequence[Legend] = ()
+        self.plots: list[Plot] = []
+        self.enlarged: str | None = None
         self._buttons: dict[Topic, FlatButton] = {}
         self._max_graphs, self._graph_px = 2, 100
         self._lanes_px = self._graph_count = 0
@@ -153,6 +158,7 @@ class GraphCanvas(QWidget):
 
     def show_graphs(self, keys: Sequence[str]) -> None:
         """Show these graphs. The choice is stored, unless it is about an incident."""
+        self.enlarged = None
         if self.focus is None:
             self.selection.show(keys)
         else:
@@ -189,7 +195,17 @@ class GraphCanvas(QWidget):
 
     @property
     def graphs(self) -> list[GraphRow]:
-        """The graphs that are shown, from top to bottom. The last one stays: it is the effect, or was just added."""
+        """The graphs that are shown, from top to bottom."""
+        return [graph for graph in self._fitting if graph.definition.key == self.enlarged] or self._fitting
+
+    def enlarge(self, key: str | None) -> None:
+        """Give one graph the room of all; None to show all again."""
+        self.enlarged = key
+        self.redraw()
+
+    @property
+    def _fitting(self) -> list[GraphRow]:
+        """The graphs that have room. The last one stays: it is the effect, or was just added."""
         wanted, most = self._wanted, self._max_graphs
         return [*wanted[: most - 1], wanted[-1]] if 1 < most < len(wanted) else wanted[:most]
 
@@ -201,6 +217,8 @@ class GraphCanvas(QWidget):
     def area_of(self, graph: GraphRow) -> QRectF:
         """Return where the plot of a graph is; the gutter is at its left."""
         graphs, top = self.graphs, self.lanes_px + _LANES_GAP_PX
+        if len(graphs) == 1:
+            return QRectF(self.gutter, top, self._plot_px, self.axis_area.top() - top)
         other = min(self._graph_px, max(_MIN_GRAPH_PX, round(self._graph_px * _OTHERS_SHARE)))
         first = other + len(graphs) * (self._graph_px - other)
         if number := graphs.index(graph):
@@ -210,7 +228,7 @@ class GraphCanvas(QWidget):
     @property
     def axis_area(self) -> QRectF:
         """The time axis, with the zone in the gutter."""
-        top = self.lanes_px + _LANES_GAP_PX + len(self.graphs) * (self._graph_px + GAP_PX)
+        top = self.lanes_px + _LANES_GAP_PX + len(self._fitting) * (self._graph_px + GAP_PX)
         return QRectF(0, top - (GAP_PX if self.graphs else 0), self.gutter + self._plot_px, AXIS_PX)
 
     @property
@@ -359,6 +377,7 @@ class GraphCanvas(QWidget):
             self.pointed_ns,
             self._follower,
             blind_since_ns(view.state),
+            absence=graph_absence,
         )
 
     def _look_of(self, periods: Sequence[Period]) -> Look:
@@ -376,15 +395,16 @@ class GraphCanvas(QWidget):
 
     def _lay_out(self) -> None:
         """Place the words of each graph, and one button for each topic that is turned off."""
-        painters: list[GraphPainter] = []
+        painters: list[Legend] = []
         shown: list[FlatButton] = []
         for graph in self.graphs:
             topic = graph.definition.topic
             button = self._button(topic) if topic is not None and graph.is_off and not self.view.is_replay else None
-            size = QSize(0, 0) if button is None or button in shown else button.sizeHint()
-            painters.append(GraphPainter(graph, self.area_of(graph), self._look, size.width()))
-            if button is not None and (at := painters[-1].button) is not None:
-                button.setGeometry(QRect(at.toPoint() - QPoint(0, size.height() // 2), size))
+            area = self.area_of(graph)
+            painters.append(Legend(graph, area, self._look, has_names=button is None or button in shown))
+            if button is not None and button not in shown:
+                button.adjustSize()
+                button.move(round(area.right()) + NAME_GAP_PX, round(area.center().y() - button.height() / 2))
                 shown.append(button)
         self.drawn = painters
         for button in self._buttons.values():
@@ -419,18 +439,13 @@ class GraphCanvas(QWidget):
             return
         from helios_desktop.qt.graphs.plot import Plot  # noqa: PLC0415 - pyqtgraph is slow to import
 
-        shown = self.graphs
-        for graph in self.selection.graphs.values():
-            if graph not in shown and graph.plot is not None:
-                graph.plot.hide()
-        for painter in self.drawn:
-            graph = painter.graph
-            if graph.plot is None:
-                graph.plot = Plot(self)
-                self.plot_added.emit()
-            graph.plot.setGeometry(painter.area.toRect())
-            graph.plot.show()
-            painter.draw_lines()
+        while len(self.plots) < len(self.drawn):
+            self.plots.append(Plot(self))
+            self.plot_added.emit()
+        for plot, legend in zip(self.plots, self.drawn, strict=False):
+            plot.draw(legend)
+        for number, plot in enumerate(self.plots):
+            plot.setVisible(number < len(self.drawn))
 
     def _load_pyqtgraph(self) -> None:
         self._has_pyqtgraph = True
@@ -438,7 +453,7 @@ class GraphCanvas(QWidget):
         self.update()
 
     def paintEvent(self, event: QPaintEvent) -> None:
-        """Draw everything but the lines of the graphs."""
+        """Draw what is around the plots."""
         painter = QPainter(self)
         theme = self.view.theme
         painter.fillRect(self.rect(), theme.background)

@@ -19,9 +19,9 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, METRIC
+from helios_desktop.core.graphs.overview import COLUMNS, GraphOverview, graph_overview
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.definitions import COMMIT_RATE, METRIC
-from helios_desktop.qt.graphs.overview import COLUMNS, GraphOverview, graph_overview
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for

@@ -1,13 +1,15 @@
 """Data from before the start of this program: read from the recording, in the background."""
 
 import math
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Final, NamedTuple, Protocol
+from typing import Final
 
 from helios_desktop.core.cluster.history.series import CAPACITY, Sampled, SeriesKey, SeriesStore
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.periods import IncidentMark, Period
+from helios_desktop.core.graphs.samples import downsampled
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.model.event import Event
@@ -18,8 +20,6 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.qt.event_rows import JournalWorker, Priority
-from helios_desktop.qt.graphs.samples import downsampled
-from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.view import ViewContext
 
 COLUMNS: Final = 4_000
@@ -31,54 +31,6 @@ _PARTS: Final = 50
 _NO_END: Final = 2**62
 _MAX_INCIDENTS: Final = 500
 _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
-
-
-class SeriesSource(Protocol):
-    """A `SeriesStore`, or a copy of its samples."""
-
-    def keys(self) -> Collection[SeriesKey]:
-        """Return the keys of all series."""
-
-    def get(self, key: SeriesKey, /) -> Sampled | None:
-        """Return one series."""
-
-
-class IncidentMark(NamedTuple):
-    """An incident on the time axis, and the number of the event that reported it."""
-
-    incident: Incident
-    number: int
-
-
-class OutageBand(NamedTuple):
-    """A time without writes: possibly from `since_ns` to `until_ns`, and certainly from `first_ns` to `last_ns`."""
-
-    since_ns: int
-    first_ns: int
-    last_ns: int
-    until_ns: int
-    text: str
-
-
-class Period(NamedTuple):
-    """The data for the time from `since_ns` to `until_ns`."""
-
-    since_ns: int
-    until_ns: int
-    state: ClusterState
-    series: SeriesSource
-    incidents: tuple[IncidentMark, ...]
-
-
-def outage_bands(state: ClusterState, since_ns: int, until_ns: int) -> Iterator[OutageBand]:
-    """Yield the outages in this time range. One that lasts is drawn up to `until_ns`."""
-    for outage in state.outages:
-        end_ns = until_ns if outage.ended_ns is None else min(outage.ended_ns, until_ns)
-        if end_ns > max(outage.began_ns[0], since_ns):
-            first_ns = min(outage.began_ns[1], end_ns)
-            what = outage.label + ("" if outage.is_proved else " seen")
-            last_ns = min(max(outage.lasted_ns, first_ns), end_ns)
-            yield OutageBand(outage.began_ns[0], first_ns, last_ns, end_ns, f"{what}{outage.for_text}")
 
 
 def incidents_of(events: Iterable[tuple[int, Event]]) -> tuple[IncidentMark, ...]:

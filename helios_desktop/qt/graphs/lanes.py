@@ -19,6 +19,10 @@ from helios_desktop.core.cluster.history.roles import (
     role_intervals,
 )
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.graph import visible_off_spans
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.samples import Span
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident
@@ -26,17 +30,13 @@ from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.graph import visible_off_spans
-from helios_desktop.qt.graphs.graph_painter import Look
-from helios_desktop.qt.graphs.history import Period
+from helios_desktop.qt.graphs.legend import Look
 from helios_desktop.qt.graphs.painting import (
     draw_dashes,
     draw_hatch,
     draw_horizontal_line,
     draw_text,
 )
-from helios_desktop.qt.graphs.samples import Span
-from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.painting import fit_name, measure_text
@@ -45,7 +45,6 @@ from helios_desktop.qt.wording.leaders import leadership_text
 
 _BY_SEVERITY: Final = (Role.CANDIDATE, Role.LEADER, Role.UNKNOWN, Role.LEARNER, Role.FOLLOWER)
 """If several roles share one pixel, the first one in this order is drawn."""
-_LANE_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
 _MIN_LOST_PX: Final = 3.0
 _GAP_PX: Final = 6.0
 BELOW_LINE_PX: Final = 6
@@ -64,17 +63,13 @@ class Lane(NamedTuple):
 
 
 class Caption(NamedTuple):
-    """Words above a lane from `left` on: the first of `texts` that ends before `right` and covers no other words.
-
-    can_begin_earlier: the words begin before `left` if they need the room
-    """
+    """Words above a lane from `left` on: the first of `texts` that ends before `right` and covers no other words."""
 
     left: float
     right: float
     texts: Sequence[str]
     colour: QColor
     fill: QColor
-    can_begin_earlier: bool = False
 
 
 class Lanes:
@@ -98,7 +93,7 @@ class Lanes:
     def update(
         self, periods: Sequence[Period], health: ClusterHealth, scale: TimeScale, focus: Incident | None = None
     ) -> None:
-        """Compute the lanes for this time range. The members of `focus` come first, and have its cause."""
+        """Compute the lanes for this time range. The members of `focus` have its cause."""
         self._scale, self._focus = scale, focus
         self._state = periods[-1].state if periods else ClusterState()
         self._end_ns = end_ns = periods[-1].until_ns if periods else 0
@@ -117,11 +112,7 @@ class Lanes:
         self.leads = [lead for period in periods for lead in _leads_of(period, scale)]
         self._lead_boxes = boxes(self.leads, scale, lambda lead: (not lead.is_known, lead.leader is not None))
         names = {name for period in periods for name in _nodes_of(period, scale)}
-        lanes = sorted((_lane(name, periods, health) for name in names), key=lambda lane: lane.node)
-        if focus is None:
-            self.lanes = sorted(lanes, key=lambda lane: (not lane.is_lost, _LANE_ORDER.index(lane.role)))
-        else:
-            self.lanes = sorted(lanes, key=lambda lane: (lane.node not in focus.nodes, lane.node != focus.new_leader))
+        self.lanes = [_lane(name, periods, health) for name in sorted(names)]
 
     def paint(self, painter: QPainter, look: Look, lane: Lane | None, *, is_past: bool) -> None:
         """Draw the lane of a node, or for None the one with all leaders. The origin is at the left end of its line."""
@@ -170,7 +161,7 @@ class Lanes:
             if interval.role is Role.CANDIDATE and interval.reachability not in LOST:
                 draw_dashes(painter, left, 0, right - left, theme.warning, 2)
                 texts, is_notable = (self._state.role_text(interval.role),), interval.until_ns - interval.since_ns >= NS
-                yield Caption(left, right, texts, theme.warning_text, theme.background, can_begin_earlier=is_notable)
+                yield Caption(left, math.inf if is_notable else right, texts, theme.warning_text, theme.background)
             elif interval.role is Role.UNKNOWN and interval.reachability is Reachability.UNKNOWN:
                 _draw_unknown(painter, theme, left, right)
             else:
@@ -356,8 +347,10 @@ def _draw_captions(painter: QPainter, px: int, captions: Sequence[Caption], widt
     for caption in sorted(captions, key=lambda caption: (math.isfinite(caption.right), caption.left)):
         for text in caption.texts:
             width, left = measure_text(text, px), caption.left + _GAP_PX * bool(caption.left)
-            if math.isinf(caption.right) or caption.can_begin_earlier:
-                left = max(0, min(left, min(caption.right, width_px) - width - 1))
+            if math.isinf(caption.right):
+                left = max(0, min(left, width_px - width - 1))
+            else:  # after the words that reach into its span
+                left = max([left, *(end + 1 for start, end in taken if start <= left <= end)])
             if left + width <= caption.right and all(left > end or left + width < start for start, end in taken):
                 painter.fillRect(QRectF(left - 2, -px - 5, width + 4, px + 2), caption.fill)  # hides a marker
                 draw_text(painter, left, -px / 2 - 4, text, caption.colour, px)

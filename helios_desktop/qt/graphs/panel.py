@@ -7,13 +7,14 @@ from PySide6.QtCore import QEvent, QPoint, QPointF, QRect, QSettings, Qt, QTimer
 from PySide6.QtGui import QColor, QHideEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent, QWheelEvent
 from PySide6.QtWidgets import QWidget
 
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.core.graphs.periods import IncidentMark
+from helios_desktop.core.graphs.samples import Span
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.canvas import GraphCanvas
-from helios_desktop.qt.graphs.graph import GraphRow
-from helios_desktop.qt.graphs.history import IncidentMark
 from helios_desktop.qt.graphs.lanes import event_at
 from helios_desktop.qt.graphs.painting import draw_marker
-from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.graphs.time_range import range_after_key
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.labels import plain_tip
@@ -39,6 +40,7 @@ class GraphsPanel(GraphCanvas):
     def __init__(self, view: ViewContext, settings: QSettings) -> None:
         super().__init__(view, settings)
         self._pressed: QPointF | None = None
+        self._panned: TimeScale | None = None
         self._announced: Span | None = None
         self._overlay = _Overlay(self)
         self._settled = QTimer(self, singleShot=True, interval=_SETTLED_MS)
@@ -96,23 +98,38 @@ class GraphsPanel(GraphCanvas):
         return self.scale.at(x - self.gutter)
 
     def mousePressEvent(self, event: QMouseEvent) -> None:
-        """Remember where a click or a drag begins."""
-        if event.button() == Qt.MouseButton.LeftButton and event.position().x() >= self.gutter:
-            self._pressed = event.position()
+        """Isolate the line whose name is clicked, or remember where a click or a drag begins."""
+        at = event.position()
+        if event.button() != Qt.MouseButton.LeftButton:
+            return
+        for legend in self.drawn:
+            if (name := legend.name_at(at)) is not None:
+                legend.graph.isolated = None if legend.graph.isolated == name else name
+                self.redraw()
+                return
+        if at.x() >= self.gutter:
+            self._pressed, self._panned = at, self.scale if self.axis_area.contains(at) else None
 
     def mouseMoveEvent(self, event: QMouseEvent) -> None:
         """Show the values at the pointer, or what the drag selects."""
         at = event.position()
         if self._pressed is not None and abs(at.x() - self._pressed.x()) >= _DRAG_PX:
+            if (scale := self._panned) is not None:
+                shift_ns = (self._pressed.x() - at.x()) / scale.width_px * scale.span_ns
+                self.range.select((scale.since_ns + shift_ns) / NS, (scale.until_ns + shift_ns) / NS)
+                return
             self._overlay.show_selection(self._pressed.x(), min(max(self.gutter, at.x()), self.axis_area.right()))
         self._point_at(self.time_at(at.x()) if self.gutter <= at.x() <= self.axis_area.right() else None)
+        is_name = any(legend.name_at(at) for legend in self.drawn)
+        shape = Qt.CursorShape.OpenHandCursor if self.axis_area.contains(at) else Qt.CursorShape.ArrowCursor
+        self.setCursor(Qt.CursorShape.PointingHandCursor if is_name else shape)
         self.setToolTip(plain_tip(self.tip_at(at)))
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:
         """Select a time range, or the event under the pointer."""
         pressed, self._pressed = self._pressed, None
         self._overlay.show_selection(0, 0)
-        if pressed is None or event.button() != Qt.MouseButton.LeftButton:
+        if pressed is None or self._panned is not None or event.button() != Qt.MouseButton.LeftButton:
             return
         if abs(event.position().x() - pressed.x()) >= _DRAG_PX:
             start_ns, end_ns = sorted((self.time_at(pressed.x()), self.time_at(event.position().x())))
@@ -149,7 +166,9 @@ class GraphsPanel(GraphCanvas):
         view, key = (self.scale.since_ns / NS, self.scale.until_ns / NS), event.key()
         is_shifted = event.modifiers() & Qt.KeyboardModifier.ShiftModifier
         is_own_range = self.range.selected is not None and not self.view.is_past_incident
-        if key in (Qt.Key.Key_0, Qt.Key.Key_Home) or (key == Qt.Key.Key_Escape and is_own_range):
+        if key == Qt.Key.Key_Escape and self.enlarged is not None:
+            self.enlarge(None)
+        elif key in (Qt.Key.Key_0, Qt.Key.Key_Home) or (key == Qt.Key.Key_Escape and is_own_range):
             self.range.reset()
         elif key in (Qt.Key.Key_Left, Qt.Key.Key_Right) and is_shifted:
             step_ns = self.scale.span_ns // _POINTER_STEPS * (1 if key == Qt.Key.Key_Right else -1)
@@ -171,8 +190,10 @@ class GraphsPanel(GraphCanvas):
             return mark.incident.text()
         if graph is not None and at.x() > self.axis_area.right():
             return "\n".join(line.line.name for line in graph.lines)
-        if graph is None or at.x() >= self.gutter:
+        if graph is None:
             return ""
+        if at.x() >= self.gutter:
+            return "\n".join(f"{name}: {graph.definition.value_text(value)}" for name, value in graph.current.items())
         return f"{graph.definition.title}\n{graph.definition.explanation}".strip()
 
     def _event_at(self, at: QPointF) -> int | None:

@@ -1,52 +1,188 @@
-"""The lines of one graph, drawn by pyqtgraph. Only this module imports it, and it is imported after the first paint."""
+"""One graph, drawn by pyqtgraph. Only this module imports it, and it is imported after the first paint."""
 
-from collections.abc import Sequence
-from typing import Any, NamedTuple
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable
+from typing import Any, Final
 
+import numpy as np
 import pyqtgraph as pg
-from PySide6.QtCore import Qt
-from PySide6.QtGui import QColor
-from PySide6.QtWidgets import QFrame, QWidget
+from PySide6.QtCore import QPointF, QRectF, Qt
+from PySide6.QtGui import QBrush, QColor
+from PySide6.QtWidgets import QWidget
 
-from helios_desktop.qt.graphs.samples import Polyline, widened
+from helios_desktop.core.graphs.definitions import COMMIT_RATE
+from helios_desktop.core.graphs.samples import Polyline, extents, only, split_at, widened
+from helios_desktop.core.model.formatting import clock_style, time_text
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import TOPIC_NAMES
+from helios_desktop.qt.graphs.legend import NAME_GAP_PX, Legend
+from helios_desktop.qt.style.theme import ui_font
+from helios_desktop.qt.widgets.painting import measure_text
 
-
-class ColouredLine(NamedTuple):
-    """A line in pixels from the upper left corner of the plot."""
-
-    colour: QColor
-    points: Polyline
-    style: Qt.PenStyle = Qt.PenStyle.SolidLine
+_GAP_PX: Final = 8
+_MIN_BAND_PX: Final = 3
 
 
 class Plot(pg.GraphicsView):
-    """A transparent area for the lines. Its parent draws everything else, and handles the mouse."""
+    """A graph with its value axis. Its parent handles the mouse, since the lanes share the time axis.
 
-    def __init__(self, parent: QWidget) -> None:
+    box:    its x is in seconds since the epoch, and its y is `AxisRange.position`
+    labels: the words in the plot, and where they are in the box. No line passes through them
+    """
+
+    def __init__(self, parent: QWidget | None) -> None:
         super().__init__(parent, background=None)  # type: ignore[no-untyped-call]
-        self.setFrameShape(QFrame.Shape.NoFrame)
         for part in (self, self.viewport()):
             part.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
         self.setStyleSheet("background: transparent")
-        self._box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, invertY=True, defaultPadding=0)
-        self._curves: list[Any] = []
-        self.setCentralItem(self._box)  # type: ignore[no-untyped-call]
-        self.show()
+        self.box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, defaultPadding=0)
+        self._axis: Any = pg.AxisItem("left", pen=pg.mkPen(None), linkView=self.box, maxTickLength=0)
+        self._axis.setStyle(tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
+        for item in (self.box, self._axis):
+            self.scene().addItem(item)
+        self._items: defaultdict[str, list[Any]] = defaultdict(list)
+        self._used = Counter[str]()
+        self.labels: list[tuple[str, QRectF]] = []
 
-    def show_lines(self, lines: Sequence[ColouredLine]) -> None:
-        """Draw these lines, the first one on top."""
-        self._box.setRange(xRange=(0, self.width()), yRange=(0, self.height()), padding=0)
-        while len(self._curves) < len(lines):
-            curve = pg.PlotCurveItem(antialias=True, skipFiniteCheck=True)
-            curve.setZValue(-len(self._curves))
-            self._curves.append(curve)
-            self._box.addItem(curve, ignoreBounds=True)
-        for number, curve in enumerate(self._curves):
-            if number < len(lines):
-                colour, points, style = lines[number]
-                points = widened(points, self.devicePixelRatioF())
-                curve.setPen(pg.mkPen(colour, style=style))
-                curve.setData(points.x, points.y, connect=points.joins)
-            else:
-                curve.clear()
+    def draw(self, legend: Legend) -> None:
+        """Show the graph of this legend, in its area of the parent."""
+        self._legend, graph, look, area = legend, legend.graph, legend.look, legend.area
+        axis, scale = graph.axis, graph.data.scale
+        self._used.clear()
+        self.setGeometry(area.adjusted(-area.left(), -_GAP_PX, 1, _GAP_PX).toRect())
+        # The box is higher than the axis, so that it does not cut a line at the lowest or the highest value.
+        low, top = axis.position(np.array([axis.low, axis.top]))
+        self._pixel = scale.span_ns / NS / area.width(), (top - low) / (area.height() - 1)
+        self.box.setGeometry(QRectF(area.left(), _GAP_PX - 1, area.width(), area.height() + 2))
+        margin = 1.5 * self._pixel[1]
+        self.box.setRange(xRange=(scale.since_ns / NS, scale.until_ns / NS), yRange=(low - margin, top + margin))
+        ticks = [(low + share * (top - low), text) for share, text in legend.ticks()]
+        self._axis.setWidth(area.left())
+        self._axis.setGeometry(QRectF(0, _GAP_PX - 1, area.left(), area.height() + 2))
+        self._axis.setTickFont(ui_font(look.measures.axis))
+        self._axis.setTextPen(look.theme.text_tertiary)
+        self._axis.setTicks([ticks])
+        for position, _text in ticks:  # `showGrid` makes a frame several times slower
+            self._rule(position, 0, pg.mkPen(look.theme.hairline))
+        for marker in look.markers:
+            self._rule(marker.at_ns / NS, 90, pg.mkPen(marker.colour))
+        self._draw_regions()
+        self._draw_lines()
+        self._draw_labels()
+        for kind, items in self._items.items():
+            for number, item in enumerate(items):
+                item.setVisible(number < self._used[kind])
+
+    def _item(self, kind: str, layer: int, make: Callable[[], Any]) -> Any:
+        """Return an unused item of this kind. Items are kept, because making them is slow."""
+        items = self._items[kind]
+        self._used[kind] += 1
+        if len(items) < self._used[kind]:
+            items.append(make())
+            self.box.addItem(items[-1], ignoreBounds=True)
+            items[-1].setZValue(layer)
+        return items[self._used[kind] - 1]
+
+    def _rule(self, position: float, angle: int, pen: object) -> None:
+        rule = self._item(f"rule {angle}", 1, lambda: pg.InfiniteLine(angle=angle))
+        rule.setPen(pen)
+        rule.setValue(position)
+
+    def _region(self, since_s: float, until_s: float, brush: QBrush | QColor) -> None:
+        first_s, last_s = self.box.viewRange()[0]
+        if until_s > max(since_s, first_s) and since_s < last_s:
+            region = self._item("region", 0, lambda: pg.LinearRegionItem(movable=False, pen=pg.mkPen(None)))
+            region.setBrush(brush)
+            until_s = max(min(until_s, last_s), since_s + _MIN_BAND_PX * self._pixel[0])
+            region.setRegion((max(since_s, first_s), until_s))
+
+    def _draw_regions(self) -> None:
+        graph, look = self._legend.graph, self._legend.look
+        theme, is_effect = look.theme, graph.definition.key == COMMIT_RATE
+        for since_s, until_s in graph.gaps([(band.since_ns / NS, band.until_ns / NS) for band in look.outages]):
+            self._region(since_s, until_s, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
+        for outage in look.outages:
+            self._region(outage.since_ns / NS, outage.until_ns / NS, theme.no_leader if is_effect else theme.surface)
+            if is_effect:
+                self._region(outage.first_ns / NS, outage.last_ns / NS, theme.no_leader_certain)
+        for span in graph.off:
+            self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
+
+    def _draw_lines(self) -> None:
+        """Draw the points of the model: pyqtgraph's own downsampling would lose gaps and the last samples."""
+        graph, theme = self._legend.graph, self._legend.look.theme
+        (high,) = graph.axis.position(np.array([graph.definition.high]))
+        if graph.definition.high < graph.axis.top:
+            self._rule(high, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
+        for line in sorted(graph.lines, key=lambda line: line.line.name == graph.reading.line):
+            colour, style = self._legend.pen_of(line)
+            points = line.points._replace(y=graph.axis.position(line.points.y))
+            is_future = points.x > graph.data.now_ns / NS + 3 * self._pixel[0]  # only in a replay
+            parts = *split_at(only(points, ~is_future), high), only(points, is_future)
+            for part, part_colour in zip(parts, (colour, theme.warning, theme.mark), strict=True):
+                if len(part.x):
+                    self._curve(part, part_colour, style)
+        if graph.reading.point is not None and graph.reading.is_high:
+            at_s, value = graph.reading.point
+            self._dots([at_s], graph.axis.position(np.array([value])), theme.warning, 6)
+
+    def _curve(self, points: Polyline, colour: QColor, style: Qt.PenStyle) -> None:
+        x, y, joins = widened(points, self.devicePixelRatioF(), self._pixel)
+        curve = self._item("curve", 3, pg.PlotCurveItem)
+        curve.setData(x, y, connect=joins, pen=pg.mkPen(colour, style=style), antialias=True, skipFiniteCheck=True)
+        # A piece that is narrower than a pixel, such as a lone sample, would be invisible.
+        ends = np.flatnonzero(~points.joins)
+        lone = ends[points.x[ends] - points.x[np.append(0, ends[:-1] + 1)] < self._pixel[0]]
+        if len(lone):
+            self._dots(points.x[lone], points.y[lone], colour, 3)
+
+    def _dots(self, x: Iterable[float], y: Iterable[float], colour: QColor, px: int) -> None:
+        self._item("dots", 4, pg.ScatterPlotItem).setData(x=x, y=y, size=px, pen=None, brush=colour)
+
+    def _draw_labels(self) -> None:
+        graph, look, area = self._legend.graph, self._legend.look, self._legend.area
+        theme, definition, scale = look.theme, graph.definition, graph.data.scale
+        self.labels, px = [], ui_font(look.measures.axis).pixelSize()
+        rows = range(round(area.height()) - px, px // 2, -6)
+        if definition.topic is not None:
+            for span in graph.off:
+                since = time_text(span.since_ns, clock_style(look.times))
+                text, x = f"You turned off {TOPIC_NAMES[definition.topic]} at {since}.", scale.clip(span.since_ns)
+                self._label(text, theme.text_secondary, [(x, 1), (x, -1)], [area.height() / 2, *rows])
+        for outage in look.longest_outages(scale) if definition.key == COMMIT_RATE else ():
+            left, right = scale.clip(outage.since_ns), scale.clip(outage.until_ns)
+            sides = [(left, -1), (right, 1), (left - 16, -1), (right + 16, 1), (right, -1)]
+            self._label(outage.text, theme.critical_text, sides, rows)
+        if not graph.lines:
+            return
+        edges = [(0, 1), (area.width(), -1)]
+        if definition.high < graph.axis.top:
+            y = area.height() * (1 - graph.axis.share(definition.high))
+            self._label(definition.high_text, theme.text_tertiary, edges[::-1], [y - px + 2, y + px])
+        words = (definition.title * self._legend.is_title_cut, "Log scale" * graph.axis.is_log, definition.caption)
+        for text in filter(None, words):
+            self._label(text, theme.text_tertiary, edges, [px + 2, area.height() - px])
+
+    def _label(self, text: str, colour: QColor, sides: Iterable[tuple[float, int]], rows: Iterable[float]) -> None:
+        """Write at the first free place, if there is one. `sides` has an x in pixels, and -1 or 1 for left or right."""
+        graph, look, size = self._legend.graph, self._legend.look, self._legend.area.size()
+        font, width, scale = ui_font(look.measures.axis), measure_text(text, look.measures.axis), graph.data.scale
+        for x, direction in sides:
+            left = x + direction * _GAP_PX - width * (direction < 0)
+            since_ns, until_ns = scale.at(left - 3), scale.at(left + width + 3)
+            if any(since_ns <= marker.at_ns <= until_ns for marker in look.markers):
+                continue
+            values = [extents(line.points, since_ns / NS, until_ns / NS) for line in graph.lines]
+            bottoms, tops = size.height() * (1 - graph.axis.shares(np.hstack([np.empty((2, 0)), *values])))
+            for y in rows:
+                place = QRectF(left, y - font.pixelSize() / 2 - 2, width, font.pixelSize() + 4)
+                is_taken = any(place.adjusted(-6, 0, 6, 0).intersects(other) for _text, other in self.labels)
+                is_crossed = ((tops <= place.bottom()) & (bottoms >= place.top())).any()
+                if QRectF(QPointF(), size).contains(place) and not is_taken and not is_crossed:
+                    label = self._item("label", 2, lambda: pg.TextItem(anchor=(0.5, 0.5)))
+                    label.setFont(font)
+                    label.setText(text, colour)
+                    label.setPos(scale.at(place.center().x()) / NS, self.box.viewRange()[1][1] - y * self._pixel[1])
+                    self.labels.append((text, place))
+                    return

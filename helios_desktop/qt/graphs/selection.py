@@ -11,7 +11,7 @@ from PySide6.QtCore import (
 
 from helios_desktop.core.cluster.history.series import SeriesKey, is_heartbeat
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.qt.graphs.definitions import (
+from helios_desktop.core.graphs.definitions import (
     COMMIT_RATE,
     LAG,
     LATENCY,
@@ -25,7 +25,7 @@ from helios_desktop.qt.graphs.definitions import (
     metric_graphs,
     range_graphs,
 )
-from helios_desktop.qt.graphs.graph import GraphRow
+from helios_desktop.core.graphs.graph import GraphRow
 
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG, TERM)
@@ -92,7 +92,6 @@ class GraphSelection:
         if not any(key.rpc or (key.kind == "rpc" and not is_heartbeat(key.name)) for key in keys):
             self._missing |= {OTHER_RPCS}
         for key in self.graphs.keys() - self._standard - found.keys():
-            if (plot := self.graphs.pop(key).plot) is not None:
-                plot.deleteLater()
+            del self.graphs[key]
         for key, definition in found.items():
             self.graphs.setdefault(key, GraphRow(definition)).definition = definition

@@ -10,6 +10,7 @@ from typing import Final
 from PySide6.QtCore import QObject, QSettings, Qt, Signal
 from PySide6.QtWidgets import QLineEdit, QMenu, QPushButton, QWidget
 
+from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     age_text,
@@ -22,7 +23,6 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.graphs.samples import Span
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_note, show_text

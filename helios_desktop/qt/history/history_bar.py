@@ -17,6 +17,7 @@ from PySide6.QtGui import (
 )
 from PySide6.QtWidgets import QMenu, QToolTip, QWidget
 
+from helios_desktop.core.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Incident
@@ -24,7 +25,6 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.overview import RecordingOverview
 from helios_desktop.core.recordings.replay import Replay
-from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_painting import HistoryScene, Range, paint_history
 from helios_desktop.qt.history.history_text import describe_time
 from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult

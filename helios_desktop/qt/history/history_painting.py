@@ -7,12 +7,12 @@ import numpy as np
 from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor, QFontMetricsF, QPainter, QPen
 
+from helios_desktop.core.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import RecordingOverview
-from helios_desktop.qt.graphs.time_axis import TimeScale, tick_text, time_ticks
 from helios_desktop.qt.history.history_text import critical_in_view
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import ui_font

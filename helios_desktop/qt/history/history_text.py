@@ -5,6 +5,7 @@ from typing import Final
 
 import numpy as np
 
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import (
     TimeStyle,
@@ -12,7 +13,6 @@ from helios_desktop.core.model.formatting import (
     date_time_text,
 )
 from helios_desktop.core.recordings.overview import Missing, MissingPeriod, RecordingOverview
-from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.wording.leaders import leadership_text
 
 _REACH_PX: Final = 4

@@ -13,6 +13,7 @@ from helios_desktop.core.cluster.history.event_log import AROUND_NS, RelatedEven
 from helios_desktop.core.cluster.incidents import advice
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.export.event_json import event_record
+from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.event import Event
@@ -42,7 +43,7 @@ from helios_desktop.qt.inspector.details_page import (
 )
 from helios_desktop.qt.timeline.event_model import sentence_of
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.connection_text import node_name_of, title_of
+from helios_desktop.qt.wording.connection_text import title_of
 from helios_desktop.qt.wording.event_text import evidence_text, happened_text, origin_text, severity_name
 
 MAX_EVIDENCE: Final = 12

@@ -12,6 +12,7 @@ from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
 from helios_desktop.core.cluster.incidents.story import EvidenceLine, IncidentStory
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.definitions import node_name_of
 from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.model.formatting import clock_style, plain_numbers, time_text
@@ -33,7 +34,6 @@ from helios_desktop.qt.inspector.details_page import (
 )
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.wording.connection_text import node_name_of
 
 MAX_REASONS: Final = 16
 """The most severe reasons come first, so a large cluster loses only the least important ones."""

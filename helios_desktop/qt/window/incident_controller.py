@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.headline import headline_incident
 from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
+from helios_desktop.core.graphs.graph import IncidentFocus
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.incident import Incident
@@ -19,7 +20,6 @@ from helios_desktop.core.monitor.cluster_source import opened_recording
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
-from helios_desktop.qt.graphs.graph import IncidentFocus
 from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.view import ViewContext

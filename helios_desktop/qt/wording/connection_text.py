@@ -34,12 +34,6 @@ def title_of(name: str, state: ClusterState) -> str:
     return name if observer is None else observer_title(observer)
 
 
-def node_name_of(name: str, state: ClusterState) -> str:
-    """Return the node of this gateway; the name of the gateway if the node is unknown."""
-    observer = state.observers.get(name)
-    return name if observer is None or observer.node is None else observer.node
-
-
 def gateways_text(saved_cluster: SavedCluster) -> str:
     """Return a short text for the gateways of a saved cluster, even if they are invalid."""
     first, *others = saved_cluster.addresses

@@ -8,4 +8,5 @@ def test_nine_members_differ_in_colour_or_stroke_whatever_their_order() -> None:
     colours = member_colours(reversed(names))
     assert len(set(colours.values())) == len(names)
     assert colours == member_colours(names)
-    assert colours["node4"] == colours["node1"]._replace(stroke="dashed")
+    assert len({colour.dark for colour in colours.values()}) == len({colour.light for colour in colours.values()}) == 7
+    assert colours["node8"] == colours["node1"]._replace(stroke="dashed")

@@ -7,7 +7,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesKind
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
-from helios_desktop.qt.graphs.definitions import measured_graphs, metric_graphs, standard_graphs
+from helios_desktop.core.graphs.definitions import measured_graphs, metric_graphs, standard_graphs
 from tests.qt.scene import Story
 
 

@@ -8,16 +8,16 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, LeadershipSpan, RoleSpan, assess
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.graph_painter import Look
-from helios_desktop.qt.graphs.history import Period
 from helios_desktop.qt.graphs.lanes import Lane, Lanes
-from helios_desktop.qt.graphs.time_axis import TimeScale
+from helios_desktop.qt.graphs.legend import Look
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 

@@ -19,16 +19,17 @@ from pytestqt.qtbot import QtBot
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.graph import GraphReading, GraphRow, IncidentFocus, VisibleData
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
-from helios_desktop.qt.graphs.graph import GraphReading, GraphRow, IncidentFocus, VisibleData
-from helios_desktop.qt.graphs.history import History, Period
+from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
@@ -87,6 +88,11 @@ def drawn(panel: GraphsPanel) -> GraphsPanel:
 
 def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
     return drawn(panel).selection.graphs[key]
+
+
+def labels(panel: GraphsPanel) -> set[str]:
+    drawn(panel)._load_pyqtgraph()
+    return {text for text, _place in panel.plots[0].labels}
 
 
 def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
@@ -172,7 +178,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     view.show(live.monitor)
     assert reading(panel) == ("Off", "")
     assert max(graph(panel).values())[0] <= START_S + 20
-    assert "You turned off Latency at 22:13:40." in [label.text for label in drawn(panel).drawn[0].labels]
+    assert "You turned off Latency at 22:13:40." in labels(panel)
     picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
     assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
@@ -182,7 +188,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert Topic.LATENCY in live.monitor.topics
 
 
-def test_line_of_the_new_leader_ends_and_is_named_there(panel: GraphsPanel, view: ViewContext) -> None:
+def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:
     cluster = RealCluster()
     cluster.open()
     cluster.run(20)
@@ -194,7 +200,7 @@ def test_line_of_the_new_leader_ends_and_is_named_there(panel: GraphsPanel, view
         panel.refresh()
         assert cluster.story.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
-    assert "node-1" in [label.text for label in drawn(panel).drawn[0].labels]
+    assert "node-1" in [line.line.name for line, _y in drawn(panel).drawn[0].names]
 
 
 def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
@@ -282,7 +288,6 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
     assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
-    assert not {label.text for label in drawn(panel).drawn[0].labels} & set(view.state.members), "no line stands out"
     QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)
@@ -668,10 +673,8 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert disk.reading.point[1] == max(value for _at_s, _name, value in disk.values())
     assert disk.reading.detail.startswith("usually")
     assert commits.reading.extreme == "lowest"
-    assert {incident.node, "Log scale", f"slow above 128{NBSP}ms"} <= {
-        label.text for label in drawn(panel).drawn[0].labels
-    }
-    assert [lane and lane.node for lane in drawn(panel).lane_rows][:2] == [incident.node, incident.new_leader]
+    assert {"Log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
+    assert [lane and lane.node for lane in drawn(panel).lane_rows] == sorted(view.state.members)
     assert not panel.grab().isNull()
     panel.show_incident(IncidentFocus(incident, None, keys))
     drawn(panel)

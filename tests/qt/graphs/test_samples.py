@@ -8,14 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
-from helios_desktop.core.model.formatting import (
-    TimeStyle,
-    latency_text,
-)
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.actions import table_of
-from helios_desktop.qt.graphs.history import start_of
-from helios_desktop.qt.graphs.samples import (
+from helios_desktop.core.graphs.samples import (
     EMPTY,
     Polyline,
     downsampled,
@@ -29,7 +22,14 @@ from helios_desktop.qt.graphs.samples import (
     value_at,
     widened,
 )
-from helios_desktop.qt.graphs.time_axis import axis_range, tick_text, time_ticks
+from helios_desktop.core.graphs.time_axis import axis_range, tick_text, time_ticks
+from helios_desktop.core.model.formatting import (
+    TimeStyle,
+    latency_text,
+)
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.qt.graphs.actions import table_of
+from helios_desktop.qt.graphs.history import start_of
 
 
 def series(values: list[float], *, start_s: float = 1000.0, gap_before: frozenset[int] = frozenset()) -> Series:

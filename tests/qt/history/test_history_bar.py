@@ -12,12 +12,12 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.history.roles import LeadershipInterval
+from helios_desktop.core.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.incident import Outage
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
-from helios_desktop.qt.graphs.time_axis import MIN_SPAN_NS, TimeScale
 from helios_desktop.qt.history.history_bar import MAX_GRAPH_RANGES, HistoryBar
 from helios_desktop.qt.history.history_text import describe_time
 from helios_desktop.qt.style.theme import DARK

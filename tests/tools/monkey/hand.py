@@ -11,9 +11,9 @@ from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QAbstractButton, QApplication, QFileDialog, QWidget
 from shiboken6 import isValid
 
+from helios_desktop.core.graphs.definitions import METRIC
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.qt.connect.fields import ChoiceBar
-from helios_desktop.qt.graphs.definitions import METRIC
 from helios_desktop.qt.graphs.graph_list import GraphList
 from helios_desktop.qt.inspector.details_page import DetailsText
 from helios_desktop.qt.window.demo_panel import STOP_LEADER

@@ -8,11 +8,12 @@ import numpy as np
 
 from helios_desktop.core.cluster.history.series import Sampled, SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.graphs.definitions import METRIC, GraphDefinition
+from helios_desktop.core.graphs.graph import VisibleData, whose_text
+from helios_desktop.core.graphs.samples import Array, growth, joined, part_of
 from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text, two_digits
+from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.definitions import METRIC, GraphDefinition
-from helios_desktop.qt.graphs.graph import VisibleData
-from helios_desktop.qt.graphs.samples import Array, growth, joined, part_of
 
 COLUMNS: Final = 60
 _LONGEST_VALUE: Final = 1e6
@@ -24,7 +25,7 @@ class GraphOverview(NamedTuple):
     """What a row shows.
 
     value:  "" if there is no present one
-    note:   the rate of a counter, or what the value is, such as `highest`
+    note:   the rate of a counter, or what the value is, such as `on node2`
     course: the highest value in each of `COLUMNS` parts of the visible range; NaN if there is none
     """
 
@@ -41,7 +42,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     course, valid_s = np.full(COLUMNS, np.nan), definition.valid_s
     is_rare = math.isinf(valid_s)  # it has a value only when something happens
     is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
-    latest: list[tuple[float, str]] = []
+    latest: list[tuple[float, str, str]] = []
     for line in (line for line in definition.lines(keys, data.state) if not line.key.is_bound):
         samples = joined(
             [
@@ -56,10 +57,11 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         is_unknown = data.blind_ns is not None or (node is not None and node.lag is None and now_s == data.now_ns / NS)
         if (value := _present(samples, now_s, valid_s)) is not None and not is_unknown:
             rates = drawn.values[drawn.times_s > now_s - _RATE_S] if line.key.kind == "counter" else ()
-            latest.append((value, f"+{rate_text(two_digits(float(np.mean(rates))))}" if len(rates) else ""))
+            latest.append((value, f"+{rate_text(two_digits(float(np.mean(rates))))}" if len(rates) else "", line.name))
     if not latest or is_off:
         return GraphOverview("", "", course, is_off)
-    value, note = max(latest)
+    value, note, name = max(latest)
+    whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])
     is_highest = len(latest) > 1
     if definition.key.startswith(METRIC):
         is_highest = value != min(latest)[0]
@@ -67,7 +69,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         note = "count" if _is_histogram(definition.title, data) else note
     else:
         text, note = definition.value_text(value), "last" if is_rare else note
-    return GraphOverview(text, note or ("highest" if is_highest else ""), course, is_off)
+    return GraphOverview(text, note or (whose if is_highest else ""), course, is_off)
 
 
 def _is_histogram(name: str, data: VisibleData) -> bool:

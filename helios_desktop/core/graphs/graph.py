@@ -1,8 +1,8 @@
-"""One graph: its lines in the visible time range, its axis, and the values beside it. `graph_painter.py` draws it."""
+"""One graph: its lines in the visible time range, its axis, and the values beside it."""
 
 import math
-from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING, Final, NamedTuple
+from collections.abc import Callable, Iterator, Sequence
+from typing import Final, NamedTuple
 
 import numpy as np
 from msgspec.structs import replace
@@ -10,14 +10,9 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.history.series import SUMMED_UP_S, Sampled, longest_gap_s
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.event import Gap
-from helios_desktop.core.model.formatting import age_text, count_text
-from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
-from helios_desktop.qt.graphs.history import Period
-from helios_desktop.qt.graphs.samples import (
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.samples import (
     FRESH_S,
     Polyline,
     Samples,
@@ -28,12 +23,15 @@ from helios_desktop.qt.graphs.samples import (
     part_of,
     polyline,
     stepped,
+    times_without_data,
     value_at,
 )
-from helios_desktop.qt.graphs.time_axis import AxisRange, TimeScale, axis_range
-
-if TYPE_CHECKING:
-    from helios_desktop.qt.graphs.plot import Plot
+from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, axis_range
+from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.formatting import age_text, count_text
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 
 POINTER_REACH_S: Final = 7.5
 """The pointer shows the value of a sample that is at most this far away: one and a half status periods."""
@@ -64,6 +62,7 @@ class VisibleData(NamedTuple):
     node:       show only the lines of this node
     blind_ns:   since when no server has reported anything, None if one does
     affected:   the members of the studied incident. Its extreme is theirs, and names no other member
+    absence:    explains why a graph is empty at a time in epoch nanoseconds
     """
 
     periods: Sequence[Period]
@@ -76,6 +75,7 @@ class VisibleData(NamedTuple):
     node: str | None = None
     blind_ns: int | None = None
     affected: tuple[str, ...] = ()
+    absence: Callable[[GraphDefinition, ClusterState, int], str] = lambda _graph, _state, _now_ns: "No data"
 
     @property
     def end_s(self) -> float:
@@ -120,12 +120,14 @@ class GraphRow:
     """One graph. Call `update` when the data or the time range changed.
 
     off:     the visible times in which its topic was turned off
+    lines:   `all_lines`, or only the one whose name is `isolated`
     current: the value of each line at the pointer, or at the end of the range, if it has one there
     """
 
     def __init__(self, definition: GraphDefinition) -> None:
         self.definition = definition
-        self.plot: Plot | None = None
+        self.isolated: str | None = None
+        self.all_lines: list[ShownLine] = []
         self.reading = GraphReading()
         self.axis = AxisRange(0.0, 1.0)
         self.absence = ""
@@ -141,7 +143,8 @@ class GraphRow:
         self.off = [] if topic is None else visible_off_spans(data.periods, topic, data.scale)
         lines = self.definition.lines(keys, data.state)
         wanted = (line for line in lines if data.node in (None, line.name) or not line.is_member)
-        self.lines = list(filter(None, map(self._shown, wanted)))
+        self.all_lines = list(filter(None, map(self._shown, wanted)))
+        self.lines = [shown for shown in self.all_lines if shown.line.name == self.isolated] or self.all_lines
         self.absence = "" if self.lines or self.off else self._absence()
         self.axis = self._fit_axis()
         self.read(data.pointed_ns)
@@ -149,7 +152,7 @@ class GraphRow:
     @property
     def _read_lines(self) -> list[ShownLine]:
         """The lines whose values can be in the gutter."""
-        return [shown for shown in self.lines if not shown.line.key.is_bound]
+        return [shown for shown in self.lines if not shown.line.key.is_bound] or self.lines
 
     @property
     def is_off(self) -> bool:
@@ -185,6 +188,24 @@ class GraphRow:
             for at_s, value in zip(line.visible.times_s.tolist(), line.visible.values.tolist(), strict=True):
                 yield at_s, line.line.name, value
 
+    def gaps(self, outages: Sequence[Span]) -> Iterator[Span]:
+        """Yield the times without data in seconds, except those that an outage or a subscription explains."""
+        scale, end_s = self.data.scale, self.data.end_s
+        if not self.lines or math.isinf(self.definition.valid_s):
+            return
+        lines = [line.points for line in self.lines]
+        gaps = times_without_data(lines, scale.since_ns / NS, end_s, scale.width_px, self.definition.valid_s)
+        blind_ns = self.data.blind_ns
+        if blind_ns is not None and (not gaps or gaps[-1][1] < end_s):
+            gaps.append((max(blind_ns / NS, *(float(points.x[-1]) for points in lines)), end_s))
+        explained = list(outages)
+        explained += [(gap.since_ns / NS, (gap.until_ns or math.inf) / NS) for gap in self.off]
+        for first_s, last_s in gaps:
+            if not any(
+                since - first_s < FRESH_S and last_s - until < FRESH_S and until > first_s for since, until in explained
+            ):
+                yield first_s, last_s
+
     def _shown(self, line: GraphLine) -> ShownLine | None:
         """Return the line, or None if nothing of it is in the time range."""
         data, samples = self.data, _samples_of(self.data, line)
@@ -211,7 +232,7 @@ class GraphRow:
         data = self.data
         if data.node is not None:
             return f"No data about {data.node}"
-        return "No data in this period" if data.studied else self.definition.absence(data.state, data.now_ns)
+        return "No data in this period" if data.studied else data.absence(self.definition, data.state, data.now_ns)
 
     def _latest(self) -> GraphReading:
         data, text = self.data, self.definition.value_text
@@ -241,11 +262,13 @@ class GraphRow:
             return None
         name = max(names, key=self.current.__getitem__)
         value = self.current[name]
-        detail = ""
+        detail = name if len(self.all_lines) > 1 else ""
         if len(self.lines) > 1:
             samples = next(line.samples for line in self.lines if line.line.name == name)
             note = self.definition.note(samples, _time_before(samples, at_s))
-            detail = f"{name} {note}" if note else self.definition.highest or "highest"
+            detail = (
+                f"{name} {note}" if note else self.definition.highest or whose_text(name, list(self.current.values()))
+            )
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.high)
 
     def _extreme(self) -> GraphReading | None:
@@ -304,6 +327,11 @@ class GraphRow:
         values = np.concatenate(drawn or [np.zeros(1)])
         is_whole = not self.definition.quantity.unit and bool((values == np.floor(values)).all())
         return axis_range(values, usual, is_whole=is_whole, is_level=self.definition.is_stepped)
+
+
+def whose_text(name: str, values: Sequence[float]) -> str:
+    """Return who has the highest of these values: `on node2`, or `each` if they are equal."""
+    return "each" if len(values) > 1 and min(values) == max(values) else f"on {name}"
 
 
 def visible_off_spans(periods: Sequence[Period], topic: Topic, scale: TimeScale) -> list[Gap]:

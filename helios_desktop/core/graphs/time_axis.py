@@ -122,6 +122,10 @@ class AxisRange(NamedTuple):
     is_log: bool = False
     has_zero: bool = False
 
+    def position(self, values: Floats) -> Floats:
+        """Return the coordinates of values. On a log scale 0 is at the bottom, and is not left out."""
+        return np.log10(np.maximum(values, self.low)) if self.is_log else values
+
     def shares(self, values: Floats) -> Floats:
         """Return the heights of values, from 0 at the bottom to 1 at the top."""
         if self.is_log:

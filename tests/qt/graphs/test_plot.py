@@ -11,15 +11,15 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
+from helios_desktop.core.graphs.graph import GraphRow, VisibleData
+from helios_desktop.core.graphs.periods import OutageBand, Period
+from helios_desktop.core.graphs.samples import Samples
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.definitions import COMMIT_RATE, standard_graphs
-from helios_desktop.qt.graphs.graph import GraphRow, VisibleData
-from helios_desktop.qt.graphs.graph_painter import GraphPainter, Look, Marker, spread
-from helios_desktop.qt.graphs.history import OutageBand, Period
-from helios_desktop.qt.graphs.samples import Samples
-from helios_desktop.qt.graphs.time_axis import TimeScale
+from helios_desktop.qt.graphs.legend import GraphPainter, Look, Marker, spread
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 

@@ -1,4 +1,4 @@
-"""Which graphs there are: their lines, units, and why one is empty."""
+"""Which graphs there are: their titles, lines and units."""
 
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -20,6 +20,7 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.samples import FRESH_S, value_at
 from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (
     age_text,
@@ -32,16 +33,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.samples import FRESH_S, value_at
-from helios_desktop.qt.wording.absences import (
-    commit_absence,
-    lag_absence,
-    latency_absence,
-    metric_absence,
-    round_trip_absence,
-    status_absence,
-)
-from helios_desktop.qt.wording.connection_text import node_name_of
 
 LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"
@@ -95,7 +86,6 @@ class GraphDefinition:
 
     key:        never changed, because settings contain it
     lines:      selects the lines from the known series
-    absence:    explains why there is no data, at a time in epoch nanoseconds
     caption:    written into the graph
     highest:    what the gutter calls the highest of several lines; "" for its name
     topic:      the subscription that it needs
@@ -109,7 +99,6 @@ class GraphDefinition:
     title: str
     quantity: Quantity
     lines: Callable[[Collection[SeriesKey], ClusterState], Sequence[GraphLine]]
-    absence: Callable[[ClusterState, int], str]
     explanation: str = ""
     caption: str = ""
     highest: str = ""
@@ -123,6 +112,11 @@ class GraphDefinition:
     def is_low_bad(self) -> bool:
         """Whether the lowest value of an incident is its extreme, and not the highest."""
         return self.key == COMMIT_RATE or (self.key in GRAPHS and GRAPHS[self.key].is_low_bad)
+
+    @property
+    def high_text(self) -> str:
+        """The label of the limit, such as `slow above 128 ms`."""
+        return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.high)}"
 
     def value_text(self, value: float) -> str:
         """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
@@ -144,7 +138,6 @@ def standard_graphs() -> list[GraphDefinition]:
         "Latency p99",
         LATENCIES,
         partial(_latency_lines, "p99"),
-        latency_absence,
         "99th percentile of the last 100 RPCs from the leader to each follower.",
         caption="RPCs from the leader to each follower",
         highest="slowest follower",
@@ -165,26 +158,20 @@ def standard_graphs() -> list[GraphDefinition]:
             "Average round trip",
             LATENCIES,
             partial(_by_name, "round_trip"),
-            round_trip_absence,
             round_trip,
             caption="From the leader to each follower, moving average",
             highest=latency.highest,
             valid_s=ROUND_TRIP_VALID_S,
         ),
-        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, commit_absence, topic=Topic.STATUS),
-        GraphDefinition(
-            LAG, "Lag", COUNTS, partial(_by_name, "lag"), lag_absence, lag, topic=Topic.STATUS, note=_catch_up_text
-        ),
-        GraphDefinition(TERM, "Term", COUNTS, _term_lines, status_absence, term, topic=Topic.STATUS, is_stepped=True),
-        GraphDefinition(
-            "messages", "Messages received", RATES, partial(_by_observer, "messages", ""), status_absence, messages
-        ),
+        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, topic=Topic.STATUS),
+        GraphDefinition(LAG, "Lag", COUNTS, partial(_by_name, "lag"), lag, topic=Topic.STATUS, note=_catch_up_text),
+        GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True),
+        GraphDefinition("messages", "Messages received", RATES, partial(_by_observer, "messages", ""), messages),
         GraphDefinition(
             OTHER_RPCS,
             "Other RPCs p99",
             LATENCIES,
             _other_rpc_lines,
-            lambda _state, _now_ns: "No votes or snapshots were sent in this period.",
             "99th percentile of the RPCs for votes and snapshots, whenever one was sent.",
             topic=Topic.LATENCY,
             valid_s=math.inf,
@@ -237,7 +224,6 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             graph.title,
             _BY_UNIT[graph.unit],
             partial(_by_observer, "measured", graph.key),
-            status_absence,
             graph.explanation,
             high=graph.high,
         )
@@ -254,7 +240,6 @@ def range_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
             "Latency" if number == 0 and is_heartbeat(rpc) else f"Latency of {rpc}",
             LATENCIES,
             partial(_range_lines, rpc),
-            latency_absence,
             f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover.",
             caption=f"{rpc}, as the gateway sends it",
             highest="average",
@@ -286,7 +271,7 @@ def _metric(kind: SeriesKind, name: str, help_text: str) -> GraphDefinition:
         how = "Shown as its increase per second. For a histogram, gateways send only the number of observations."
         quantity, explanation = RATES, f"{help_text}\n{how}".strip()
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
-    return GraphDefinition(key, name, quantity, lines, metric_absence, explanation, caption, topic=Topic.CUSTOM_METRICS)
+    return GraphDefinition(key, name, quantity, lines, explanation, caption, topic=Topic.CUSTOM_METRICS)
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
@@ -296,3 +281,9 @@ def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
     """Return the keys of these kinds in order: first the whole cluster, then single gateways."""
     return sorted((key for key in keys if key.kind in kinds), key=lambda key: (key.observer, key))
+
+
+def node_name_of(name: str, state: ClusterState) -> str:
+    """Return the node of this gateway; the name of the gateway if the node is unknown."""
+    observer = state.observers.get(name)
+    return name if observer is None or observer.node is None else observer.node

@@ -1,0 +1,177 @@
+"""The text beside a graph: its reading at the left, and the names of its lines. It needs no pyqtgraph."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final, NamedTuple
+
+from PySide6.QtCore import QLineF, QPointF, QRectF, Qt
+from PySide6.QtGui import QColor, QFont, QPainter, QPen
+
+from helios_desktop.core.graphs.graph import GraphRow, ShownLine
+from helios_desktop.core.graphs.periods import OutageBand
+from helios_desktop.core.graphs.samples import Span
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.formatting import TimeStyle, split_unit
+from helios_desktop.core.model.member_colours import MemberColour
+from helios_desktop.core.model.short_names import ShortNames
+from helios_desktop.qt.graphs.painting import (
+    draw_text,
+)
+from helios_desktop.qt.style.measures import Measures
+from helios_desktop.qt.style.theme import Theme, ui_font
+from helios_desktop.qt.widgets.painting import fit_name, measure_text
+
+NAME_GAP_PX: Final = 10
+_GAP_PX: Final = 10
+_MIN_BAND_PX: Final = 3.0
+_MIN_TICK_PX: Final = 22
+_PEN_STYLES: Final = {"solid": Qt.PenStyle.SolidLine, "dashed": Qt.PenStyle.DashLine, "dotted": Qt.PenStyle.DotLine}
+
+
+class Marker(NamedTuple):
+    """A vertical line where an incident began, or at a numbered mark."""
+
+    at_ns: int
+    colour: QColor
+
+
+class Look(NamedTuple):
+    """What all graphs of a window are drawn with."""
+
+    theme: Theme
+    measures: Measures
+    times: TimeStyle
+    names: ShortNames
+    colours: Mapping[str, MemberColour]
+    outages: Sequence[OutageBand]
+    markers: Sequence[Marker]
+
+    def longest_outages(self, scale: TimeScale) -> list[OutageBand]:
+        """Return the visible outages in the order in which they get a label."""
+        visible = (band for band in self.outages if band.until_ns > scale.since_ns and band.since_ns < scale.until_ns)
+        return sorted(visible, key=lambda band: band.since_ns - band.until_ns)
+
+
+class Legend:
+    """The text around `area`, the place of a plot. A button can take the place of the names."""
+
+    def __init__(self, graph: GraphRow, area: QRectF, look: Look, *, has_names: bool = True) -> None:
+        self.graph, self.area, self.look = graph, area, look
+        self._step = ui_font(look.measures.body).pixelSize() + 3
+        lines = sorted(
+            graph.all_lines, key=lambda line: (line.line.name != graph.isolated, line.has_ended, -line.last[1])
+        )
+        lines = sorted(lines[: int(area.height() // self._step + 1) * has_names], key=lambda line: -line.last[1])
+        wanted = [area.bottom() - area.height() * min(1, graph.axis.share(line.last[1])) for line in lines]
+        self.names = list(zip(lines, spread(wanted, self._step, area.top() + 4, area.bottom() - 4), strict=True))
+        self.is_title_cut = measure_text(graph.definition.title, look.measures.body) > self._title_room()
+
+    def name_at(self, at: QPointF) -> str | None:
+        """Return the name of a line that is written at this position."""
+        near = (line.line.name for line, y in self.names if abs(y - at.y()) <= self._step / 2)
+        return next(near, None) if at.x() > self.area.right() else None
+
+    def pen_of(self, line: ShownLine) -> tuple[QColor, Qt.PenStyle]:
+        """Return the colour and the stroke of a line."""
+        theme = self.look.theme
+        member = self.look.colours.get(line.line.name) if line.line.is_member else None
+        if member is None:
+            return theme.text_tertiary if line.line.key.is_bound else theme.text, Qt.PenStyle.SolidLine
+        return QColor(member.dark if theme.name == "dark" else member.light), _PEN_STYLES[member.stroke]
+
+    def paint(self, painter: QPainter) -> None:
+        """Write the reading, the names, and why the graph is empty."""
+        area, look = self.area, self.look
+        y, text = area.top() + area.height() / 4, look.names.shorten(self.graph.absence)
+        draw_text(painter, area.left(), y, text, look.theme.text_tertiary, look.measures.body, max_width=area.width())
+        self._paint_gutter(painter)
+        self._paint_names(painter)
+
+    def ticks(self) -> list[tuple[float, str]]:
+        """Return the ticks of the value axis, without the labels that would touch the reading."""
+        reading, measures = self.graph.reading, self.look.measures
+        value_px = measure_text(reading.value, measures.title) + measure_text(f" {reading.extreme}", measures.body)
+        widths = value_px, measure_text(self.look.names.shorten(reading.detail), measures.body)
+        step = ui_font(measures.title).pixelSize() + 4
+
+        def is_free(share: float, text: str) -> bool:
+            y, left = (
+                (1 - share) * self.area.height() - 9,
+                measures.gutter - _GAP_PX - measure_text(text, measures.axis),
+            )
+            rows = enumerate(widths if reading.value else widths[1:], 1)
+            return all(abs(y - row * step) > 0.6 * step or left > width + 8 for row, width in rows)
+
+        return [(share, text if self.graph.lines and is_free(share, text) else "") for share, text in self._ticks()]
+
+    def _ticks(self) -> list[tuple[float, str]]:
+        return self.graph.axis.ticks(self.graph.definition.quantity.tick, int(self.area.height() // _MIN_TICK_PX) + 1)
+
+    def _title_room(self) -> float:
+        measures = self.look.measures
+        return (
+            measures.gutter - _GAP_PX - (measure_text(self._ticks()[0][1], measures.axis) + 4) * bool(self.graph.lines)
+        )
+
+    def _paint_gutter(self, painter: QPainter) -> None:
+        graph, area, theme, measures = self.graph, self.area, self.look.theme, self.look.measures
+        reading, y, title = graph.reading, area.top() + 9, graph.definition.title
+        draw_text(painter, 0, y, title, theme.text_secondary, measures.body, max_width=self._title_room())
+        y += ui_font(measures.title).pixelSize() + 4
+        if reading.value:
+            number, unit = split_unit(reading.value) if graph.definition.quantity.unit else (reading.value, "")
+            strong = theme.text_tertiary if reading.is_old else theme.warning if reading.is_high else theme.text
+            strong = theme.critical_text if reading.is_critical else strong
+            weak = theme.text_tertiary if reading.is_old else theme.text_secondary
+            x = draw_text(painter, 0, y, number, strong, measures.title, weight=QFont.Weight.Medium) + 4
+            x += draw_text(painter, x, y, unit, weak, measures.title) + 6 if unit else 2
+            draw_text(painter, x, y + 1, reading.extreme, theme.text_tertiary, measures.body)
+            y += ui_font(measures.title).pixelSize() + 4
+        detail, room = self.look.names.shorten(reading.detail), measures.gutter - 8
+        draw_text(painter, 0, y, detail, theme.text_tertiary, measures.body, max_width=room)
+
+    def _paint_names(self, painter: QPainter) -> None:
+        """Name each line at the right, with its value if there is room for that."""
+        graph, look, px = self.graph, self.look, self.look.measures.body
+        left, room = self.area.right() + NAME_GAP_PX, look.measures.names - NAME_GAP_PX
+        values = {name: graph.definition.value_text(value) for name, value in graph.current.items()}
+        has_values = len(graph.lines) > 1 and (graph.data.studied is None or graph.reading.point is None)
+        for name, value in values.items():
+            has_values &= measure_text(look.names.of(name), px) + 6 + measure_text(value, px) <= room
+        for line, y in self.names:
+            colour, style = self.pen_of(line)
+            name = fit_name(look.names, line.line.name, px, room, QFont.Weight.Normal)
+            if all(line is not shown for shown in graph.lines):
+                colour = look.theme.text_tertiary
+            width = draw_text(painter, left, y, name, colour, px)
+            if style is not Qt.PenStyle.SolidLine:
+                painter.setPen(QPen(colour, 1, style))
+                painter.drawLine(QLineF(left, y + px / 2 + 1, left + width, y + px / 2 + 1))
+            if has_values:
+                value = values.get(line.line.name, "")
+                draw_text(painter, left + room, y, value, look.theme.text, px, is_right=True)
+
+
+def spread(wanted: Sequence[float], step: float, top: float, bottom: float) -> list[float]:
+    """Return positions near the `wanted` ones, which ascend, at least `step` apart and not below `bottom`."""
+    groups: list[tuple[float, int]] = []  # the first position of names that touch, and their number
+    for position in wanted:
+        first, count = max(top, position), 1
+        while groups and groups[-1][0] + groups[-1][1] * step > min(first, bottom - (count - 1) * step):
+            above, more = groups.pop()
+            first, count = max(top, (above * more + (first - more * step) * count) / (more + count)), more + count
+        groups.append((min(first, bottom - (count - 1) * step), count))
+    return [first + number * step for first, count in groups for number in range(count)]
+
+
+def paint_outages(painter: QPainter, look: Look, scale: TimeScale, area: QRectF) -> None:
+    """Shade the outages in an area that has no graph, each with its words at the bottom if there is room."""
+    px, taken = look.measures.axis, list[Span]()
+    for outage in look.longest_outages(scale):
+        left, right = (area.left() + scale.clip(at_ns) for at_ns in (outage.since_ns, outage.until_ns))
+        painter.fillRect(QRectF(left, area.top(), max(_MIN_BAND_PX, right - left), area.height()), look.theme.no_leader)
+        width = measure_text(outage.text, px)
+        for x in (left - width - 6, right + 6):
+            if area.left() <= x <= area.right() - width and all(x > end or x + width < start for start, end in taken):
+                draw_text(painter, x, area.bottom() - px / 2 - 1, outage.text, look.theme.critical_text, px)
+                taken.append((min(x, left) - 6, max(x + width, right) + 6))
+                break
