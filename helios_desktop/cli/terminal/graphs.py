@@ -2,7 +2,6 @@
 
 import math
 from collections.abc import Callable, Mapping, Sequence
-from functools import partial
 from itertools import groupby
 from typing import Final, NamedTuple
 
@@ -15,14 +14,20 @@ from helios_desktop.cli.terminal.cells import ACCENT, CRITICAL, FAINT, QUIET, WA
 from helios_desktop.cli.terminal.members import FRESH_NS, name_width
 from helios_desktop.cli.terminal.moment import Moment
 from helios_desktop.core.cluster.history.roles import leadership_intervals
-from helios_desktop.core.cluster.history.series import RANGE_STATS, Array, Series, SeriesKey, range_rpcs
+from helios_desktop.core.cluster.history.series import Array, Series
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
+from helios_desktop.core.graphs.definitions import (
+    LAG,
+    LATENCY,
+    ROUND_TRIP,
+    RPC_RANGE,
+    WAL_FSYNC,
+    source_graphs,
+)
+from helios_desktop.core.graphs.time_axis import round_step_s
 from helios_desktop.core.model.formatting import (
     amount_text,
-    bytes_text,
-    latency_text,
     rate_text,
-    share_text,
     tick_time_text,
 )
 from helios_desktop.core.model.member_colours import member_colours
@@ -38,17 +43,8 @@ _MIN_TOP_MS: Final = 10
 """So that a good latency does not fill its graph."""
 _LOG_RATIO: Final = 20
 """The scale is logarithmic if the peak is this many times the median."""
-_TICK_STEPS_S: Final = (10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200, 86_400)
 _DOTS: Final = ((0, 0x40, 0x44, 0x46, 0x47), (0, 0x80, 0xA0, 0xB0, 0xB8))
 """The bits of a column that is zero to four dots high, in the left and in the right half of a cell."""
-_TEXTS: Final[Mapping[str, Callable[[float | None], str]]] = {
-    "ms": latency_text,
-    "/s": rate_text,
-    "%": share_text,
-    "B": bytes_text,
-    "B/s": partial(bytes_text, unit="B/s"),
-    "": amount_text,
-}
 
 
 class MemberGraph(NamedTuple):
@@ -58,7 +54,7 @@ class MemberGraph(NamedTuple):
     unit: str
     series: Mapping[str, Series]
     high: float = math.inf
-    is_estimate: bool = False
+    value_text: Callable[[float], str] = rate_text
     is_range: bool = False
 
     def names(self, moment: Moment) -> list[str]:
@@ -69,7 +65,7 @@ class MemberGraph(NamedTuple):
 
     def text(self, value: float | None) -> str:
         """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
-        return "≈" * (self.is_estimate and value is not None) + _TEXTS[self.unit](value)
+        return amount_text(None) if value is None else self.value_text(value)
 
 
 class TimeAxis(NamedTuple):
@@ -99,34 +95,21 @@ class Trace(NamedTuple):
 
 def member_graphs(moment: Moment, range_s: int) -> list[MemberGraph]:
     """Return the graphs that have data in the range, the latency of the disks or the network first."""
-    found: dict[str, dict[str, Series]] = {}
     recent = {key: series for key, series in moment.series.items() if series.last_s >= moment.now_ns / NS - range_s}
-    for key, series in recent.items():
-        if key.kind == "measured" and (observer := moment.state.observers.get(key.observer)) and observer.node:
-            lines = found.setdefault(key.name, {})
-            # A member can have had several addresses.
-            lines[observer.node] = max(lines.get(observer.node, series), series, key=lambda series: series.last_s)
-        elif key.kind in ("lag", "round_trip") or (
-            key.kind == "peer" and key.stat == "p99" and not key.rpc and not key.observer
-        ):
-            found.setdefault(key.kind, {})[key.name] = series
-    kinds = {"wal_fsync": ("WAL fsync p99", "ms"), "peer": ("Latency p99 from the leader", "ms")}
-    kinds |= {"lag": ("Entries behind", ""), "round_trip": ("Round trip from the leader", "ms")}
-    kinds |= {key: (graph.title, graph.unit) for key, graph in GRAPHS.items() if key not in kinds}
-    ranges = [
-        MemberGraph(
-            f"Latency of {rpc}",
-            "ms",
-            {stat: recent[key] for stat in RANGE_STATS if (key := SeriesKey("rpc_range", rpc, stat)) in recent},
-            is_range=True,
-        )
-        for rpc in range_rpcs(recent)
-    ]
-    return ranges + [
-        MemberGraph(title, unit, found[key], *((GRAPHS[key].high, GRAPHS[key].is_estimate) if key in GRAPHS else ()))
-        for key, (title, unit) in kinds.items()
-        if key in found
-    ]
+    known = {graph.key: graph for graph in source_graphs(recent)}
+    ranges = [key for key in known if key.startswith(RPC_RANGE)]
+    found = []
+    for graph in filter(None, map(known.get, dict.fromkeys((*ranges, WAL_FSYNC, LATENCY, LAG, ROUND_TRIP, *GRAPHS)))):
+        lines = [drawn for drawn in graph.lines(recent, moment.state) if drawn.key in recent]
+        # A member can have had several addresses, and the latest one counts.
+        if series := {
+            drawn.name: recent[drawn.key] for drawn in sorted(lines, key=lambda drawn: recent[drawn.key].last_s)
+        }:
+            is_range = not lines[0].is_member
+            found.append(
+                MemberGraph(graph.full_title, graph.quantity.unit, series, graph.high, graph.value_text, is_range)
+            )
+    return found
 
 
 def trace(series: Series | None, axis: TimeAxis, *, is_mean: bool = False) -> Trace:
@@ -231,9 +214,7 @@ def _runs(characters: Sequence[str], styles: Sequence[str]) -> Content:
 
 def _tick_labels(axis: TimeAxis) -> str:
     cell_s, width, text = 2 * axis.step_s, axis.columns // 2, ""
-    step_s = next(
-        (candidate_s for candidate_s in _TICK_STEPS_S if candidate_s / cell_s >= len("00:00:00") + 2), _TICK_STEPS_S[-1]
-    )
+    step_s = round(round_step_s(max(10, cell_s * len(" 00:00:00 "))))
     for at_s in range(math.ceil(axis.start_s / step_s) * step_s, int(axis.now_s) + 1, step_s):
         label = tick_time_text(at_s * NS, step_s, None)
         start = axis.cell(at_s * NS) - len(label) // 2

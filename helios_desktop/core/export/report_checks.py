@@ -20,7 +20,7 @@ from helios_desktop.core.cluster.rules.catalog import GRAPHS, RULES
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.rule import Graph, Rule, takes_part
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.export.report_graphs import GRAPH_KINDS, Curves, Range, line_name
+from helios_desktop.core.export.report_graphs import Curves, Range
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import Reachability
@@ -68,7 +68,7 @@ class Checked:
 def checked_curves(span: Range) -> list[Curves]:
     """Return empty curves for each graph that a rule names."""
     keys = (key for rule in RULES.values() for key in _keys(rule))
-    return [Curves(span, [key]) for key in dict.fromkeys(keys) if key in GRAPH_KINDS and key not in _DESCRIBED]
+    return [Curves(span, [key]) for key in dict.fromkeys(keys) if key not in _DESCRIBED]
 
 
 def what_was_checked(summary: RangeSummary, curves: Sequence[Curves]) -> Checked | None:
@@ -201,20 +201,18 @@ def _writes_text(summary: RangeSummary) -> str:
 
 
 def _worst(curves: Curves, state: ClusterState) -> Measured | None:
-    kind, lines = GRAPH_KINDS[curves.keys[0]], curves.of(curves.keys[0])
-    if not lines or lines[0][0].kind == "rpc_range":  # no rule checks these
+    kind, lines = next(curves.graphs(state), (None, []))
+    if kind is None or lines[0][0].key.kind == "rpc_range":  # no rule checks these
         return None
-    values = {
-        line_name(key, state): float(curve.low.min() if kind.is_low_bad else curve.high.max()) for key, curve in lines
-    }
+    values = {line.name: float(curve.low.min() if kind.is_low_bad else curve.high.max()) for line, curve in lines}
     worst = min(values.values()) if kind.is_low_bad else max(values.values())
     names = [name for name, value in values.items() if value == worst]
     return Measured(
         kind.title,
-        kind.extreme_text(worst),
+        kind.value_text(worst),
         "lowest" if kind.is_low_bad else "peak",
-        kind.text(float(np.median(np.concatenate([curve.high[curve.columns] for _key, curve in lines])))),
-        kind.text(kind.high) if math.isfinite(kind.high) else "",
+        kind.quantity.text(float(np.median(np.concatenate([curve.high[curve.columns] for _key, curve in lines])))),
+        kind.quantity.text(kind.high) if math.isfinite(kind.high) else "",
         "all" if len(names) == len(state.members) > 1 else members_text(sorted(names)),
         sum(curve.samples for _key, curve in lines),
         worst > kind.high,
@@ -236,7 +234,11 @@ def _limits_text(measured: Sequence[Measured]) -> str:
 
 def _unmeasured_text(summary: RangeSummary, curves: Sequence[Curves], missing: Sequence[str]) -> str:
     found = {
-        line_name(key, summary.end) for graph in curves if graph.keys[0] in GRAPHS for key, _ in graph.of(graph.keys[0])
+        line.name
+        for graph in curves
+        if graph.keys[0] in GRAPHS
+        for _shown, lines in graph.graphs(summary.end)
+        for line, _curve in lines
     }
     sentences = [f"Not measured: {names_text(missing)}."] if missing else []
     if found and (nodes := [node for node in summary.end.members if node not in found]):

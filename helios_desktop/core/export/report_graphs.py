@@ -5,8 +5,9 @@ size. The memory that it uses does not grow with the length of the recording.
 """
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from itertools import accumulate
 from typing import Final, NamedTuple
 
@@ -14,12 +15,13 @@ import numpy as np
 import numpy.typing as npt
 
 from helios_desktop.core.cluster.history.roles import role_intervals
-from helios_desktop.core.cluster.history.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s, range_rpcs
+from helios_desktop.core.cluster.history.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s
 from helios_desktop.core.cluster.incidents.story import IncidentStory
-from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
-from helios_desktop.core.model.formatting import Clock, amount_text, bytes_text, duration_text, latency_text
+from helios_desktop.core.graphs.definitions import LATENCY, RPC_RANGE, GraphDefinition, GraphLine, source_graphs
+from helios_desktop.core.graphs.time_axis import AxisRange, round_step_s
+from helios_desktop.core.model.formatting import Clock, duration_text
 from helios_desktop.core.model.health import LOST
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
 from helios_desktop.core.model.observation import STATUS_PERIOD_S
@@ -33,20 +35,12 @@ GRAPH_HEIGHT: Final = 100
 MAX_CURVES: Final = 60
 _MAX_GAP_S: Final = 9 * STATUS_PERIOD_S
 """No line connects samples that are further apart, also if their series has no break there."""
-_LOG_RATIO: Final = 20
-"""The scale is logarithmic if the peak is this many times the median."""
 _NAME_GAP: Final = 16
 _MARK_GAP: Final = 3.2
 """The least distance of the names of lines, and of numbered marks, in percent."""
 _MAX_LINES: Final = 9
 _BOUND_COLOUR: Final = MemberColour(dark="#838a93", light="#838a93", stroke="solid")
-_TICKS_S: Final = (
-    *(1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1_800, 3_600, 7_200, 10_800, 21_600, 43_200),
-    *(86_400, 172_800, 604_800, 2_592_000, 31_536_000),
-)
 _MAX_TICKS: Final = 8
-_AXIS_MAXIMA: Final = (1, 1.6, 2, 3, 4, 5, 6, 8, 10)
-"""Maximum values for an axis. Half of each is a round number too."""
 _MIN_WIDTH: Final = 0.15
 """In percent. A shorter part of a lane gets this width, or joins the one before if that looks the same."""
 _NAMED_WIDTH: Final = 2
@@ -71,7 +65,7 @@ class Tick(NamedTuple):
 def time_ticks(span: Range, clock: Clock) -> list[Tick]:
     """Return the labels of the time axis, at round times of the report's zone."""
     since_s, until_s = span[0] / NS, span[1] / NS
-    step_s = next((step for step in _TICKS_S if (until_s - since_s) / step <= _MAX_TICKS), _TICKS_S[-1])
+    step_s = math.ceil(round_step_s((until_s - since_s) / _MAX_TICKS))
     offset = clock.moment(span[0]).utcoffset()
     shift_s = 0 if offset is None else int(offset.total_seconds())
     first = math.ceil((since_s + shift_s) / step_s)
@@ -183,132 +177,41 @@ class Curve:
         return "".join(points)
 
 
-Lines = list[tuple[SeriesKey, Curve]]
-
-
-class GraphKind(NamedTuple):
-    """What a graph shows: the series of the first of `kinds` that has any."""
-
-    title: str
-    unit: str
-    kinds: tuple[str, ...]
-    high: float = math.inf
-    is_low_bad: bool = False
-    explanation: str = ""
-    is_estimate: bool = False
-    is_stepped: bool = False
-
-    def extreme_text(self, value: float) -> str:
-        """Return a peak or a lowest value with its unit."""
-        return "≈" * self.is_estimate + self.text(value)
-
-    def text(self, value: float) -> str:
-        """Return a value with its unit."""
-        if self.unit in ("B", "B/s"):
-            return bytes_text(value, self.unit)
-        return latency_text(value) if self.unit == "ms" else amount_text(value, self.unit)
-
-
-GRAPH_KINDS: Final = {
-    "latency": GraphKind(
-        "Latency p99", "ms", ("peer", "rpc", "rpc_range"), explanation="How long the leader waits for responses."
-    ),
-    "round_trip": GraphKind("Average round trip", "ms", ("round_trip",), explanation="From the leader to a member."),
-    "commit_rate": GraphKind("Commits", "/s", ("commit_rate",), is_low_bad=True),
-    "lag": GraphKind("Lag", "", ("lag",), explanation="Committed entries that a member has not applied yet."),
-    "term": GraphKind("Term", "", ("term",), is_stepped=True),
-} | {
-    key: GraphKind(
-        other_graph.title,
-        other_graph.unit,
-        ("measured",),
-        other_graph.high,
-        other_graph.is_low_bad,
-        other_graph.explanation,
-        other_graph.is_estimate,
-    )
-    for key, other_graph in GRAPHS.items()
-}
+Lines = list[tuple[GraphLine, Curve]]
 
 
 class Curves:
     """The lines of the graphs with these keys, within a time range."""
 
     def __init__(self, span: Range, keys: Sequence[str]) -> None:
-        self.span = span
-        self.keys = [key for key in keys if key in GRAPH_KINDS]
+        self.span, self.keys = span, keys
         self._curves: dict[SeriesKey, Curve] = {}
 
     def add(self, store: SeriesStore) -> None:
         """Add the samples of these series."""
+        keys = store.keys()
+        wanted = {line.key for shown in self._definitions(keys) for line in shown.lines(keys, ClusterState())}
         for key, series in store.items():
-            is_wanted = any(
-                key.kind in GRAPH_KINDS[graph_key].kinds and (key.kind != "measured" or key.name == graph_key)
-                for graph_key in self.keys
-            )
-            if not is_wanted or key.rpc or (key.stat not in ("p99", "value") and key.kind != "rpc_range"):
-                continue
-            if key not in self._curves and len(self._curves) < MAX_CURVES:
+            if key in wanted and key not in self._curves and len(self._curves) < MAX_CURVES:
                 self._curves[key] = Curve(self.span)
             if key in self._curves:
                 self._curves[key].add(series.times_s, series.values, series.breaks_s)
 
-    def of(self, graph_key: str) -> Lines:
-        """Return the lines of a graph. Latencies are those that the leader reported, if it did."""
-        for kind in GRAPH_KINDS[graph_key].kinds:
-            found = [(key, curve) for key, curve in self._curves.items() if key.kind == kind and curve.columns]
-            if kind == "measured":
-                found = [(key, curve) for key, curve in found if key.name == graph_key]
-            elif kind != "commit_rate":
-                found = [(key, curve) for key, curve in found if key.observer == min(key.observer for key, _ in found)]
-            if found:
-                return found
-        return []
-
-    def graphs(self) -> Iterator[tuple[GraphKind, Lines]]:
+    def graphs(self, state: ClusterState) -> Iterator[tuple[GraphDefinition, Lines]]:
         """Yield the graphs that have data. Latency without percentiles has a graph per kind of RPC."""
-        for graph_key in self.keys:
-            shown, lines = GRAPH_KINDS[graph_key], self.of(graph_key)
-            rpcs = range_rpcs(key for key, _curve in lines)
-            for rpc in rpcs:
-                yield shown._replace(title=f"Latency of {rpc}"), [line for line in lines if line[0].name == rpc]
-            if lines and not rpcs:
-                yield shown, lines[:_MAX_LINES]
+        curves = {key: curve for key, curve in self._curves.items() if curve.columns}
+        for shown in self._definitions(curves):
+            if lines := [(line, curves[line.key]) for line in shown.lines(curves, state) if line.key in curves]:
+                yield shown, lines
+
+    def _definitions(self, series: Collection[SeriesKey]) -> list[GraphDefinition]:
+        known = [(LATENCY if shown.key.startswith(RPC_RANGE) else shown.key, shown) for shown in source_graphs(series)]
+        return [shown for wanted in self.keys for key, shown in known if key == wanted]
 
 
-class Scale(NamedTuple):
-    """A vertical axis. It is logarithmic unless it begins at 0."""
-
-    bottom: float
-    top: float
-
-    @classmethod
-    def of(cls, values: Array, *, can_be_log: bool) -> "Scale":
-        """Return an axis that includes all values."""
-        peak, median = float(values.max()), float(np.median(values))
-        if can_be_log and values.min() > 0 and peak > _LOG_RATIO * median:
-            return cls(10.0 ** math.floor(math.log10(values.min())), 10.0 ** math.ceil(math.log10(peak)))
-        return cls(0, _round_up(1.05 * peak))
-
-    def y(self, value: float) -> float:
-        """Return the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
-        share = math.log(value / self.bottom, self.top / self.bottom) if self.bottom else value / self.top
-        return round(GRAPH_HEIGHT * (1 - share), 2)
-
-    @property
-    def ticks(self) -> list[float]:
-        """The values with a label, from top to bottom."""
-        if not self.bottom:
-            return [self.top, self.top / 2, 0]
-        decades = round(math.log10(self.top / self.bottom))
-        return [self.top / 10**decade for decade in range(0, decades + 1, math.ceil(decades / 4))]
-
-
-def _round_up(highest: float) -> float:
-    if not (highest > 0 and math.isfinite(highest)):
-        return 1.0
-    magnitude = 10.0 ** math.floor(math.log10(highest))
-    return next(step * magnitude for step in _AXIS_MAXIMA if step * magnitude >= highest * 0.999_999)
+def y_on(axis: AxisRange, value: float) -> float:
+    """Return the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
+    return round(GRAPH_HEIGHT * (1 - axis.share(value)), 2)
 
 
 @dataclass(slots=True)
@@ -340,10 +243,9 @@ class ReportGraph(NamedTuple):
 
 
 def graph(
-    shown: GraphKind,
+    shown: GraphDefinition,
     found: Lines,
     span: Range,
-    state: ClusterState,
     colours: Mapping[str, MemberColour],
     during: Range | None,
 ) -> ReportGraph:
@@ -352,56 +254,43 @@ def graph(
     during: the time of an incident. The extreme is that within it, as in the window, and the usual value that before it
     """
     lows, highs = np.array([curve.low for _, curve in found]), np.array([curve.high for _, curve in found])
-    scale = Scale.of(
-        np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]]), can_be_log=shown.unit == "ms"
-    )
+    drawn = np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]])
+    axis = shown.axis(drawn, float(np.median(drawn)))
+    y_of = partial(y_on, axis)
     ends_ns = span if during is None else (during[0], during[1] + round(SUMMED_UP_S * NS))
     first, last = (min(COLUMNS - 1, int(percent(at_ns, span) / 100 * COLUMNS)) for at_ns in ends_ns)
     is_low = shown.is_low_bad and during is not None
     # The numbers beside the graph are those of the average, and not of its minimum and maximum.
-    lows, highs = (values[[not series.is_bound for series, _curve in found]] for values in (lows, highs))
+    lows, highs = (values[[not series.key.is_bound for series, _curve in found]] for values in (lows, highs))
     since, before = (lows if is_low else highs)[:, first : last + 1], highs[:, : first if during else COLUMNS]
     since, before = since[np.isfinite(since)], before[np.isfinite(before)]
     lines: list[DrawnLine] = []
     for series, curve in found:
-        name = line_name(series, state)
-        y = scale.y(curve.high[curve.columns[-1]])
-        is_named = all(line.name != (name or "cluster") for line in lines)
-        path = curve.path(scale.y, is_stepped=shown.is_stepped)
-        colour = _BOUND_COLOUR if series.is_bound else colours.get(name)
-        lines.append(DrawnLine((name or "cluster") * is_named, path, y, colour))
+        name = series.name
+        y = y_of(curve.high[curve.columns[-1]])
+        is_named = all(line.name != name for line in lines)
+        path = curve.path(y_of, is_stepped=shown.is_stepped)
+        colour = _BOUND_COLOUR if series.key.is_bound else colours.get(name)
+        lines.append(DrawnLine(name * is_named, path, y, colour))
     named = sorted((line for line in lines if line.name), key=lambda line: line.y)
     for line, y in zip(named, spread([line.y for line in named], _NAME_GAP), strict=True):
         line.y = y
-    is_high = highs.max() > shown.high > scale.bottom
+    is_high = highs.max() > shown.high > axis.low
     word, usual = ("highest", "{} before") if shown.is_stepped else ("peak", "usually {}")
     if is_low and during is not None:
         times_s = np.linspace(span[0] / NS, span[1] / NS, COLUMNS, endpoint=False)
         has_gap = any(longest_gap_s(times_s[curve.columns], during[0] / NS, during[1] / NS) for _, curve in found)
         word = "lowest seen" if has_gap else "lowest"
-    ticks = [value for value in scale.ticks if not (shown.is_stepped and value % 1)]
     return ReportGraph(
-        shown.title,
-        shown.extreme_text(float(since.min() if is_low else since.max())) if len(since) else "",
+        shown.full_title,
+        shown.value_text(float(since.min() if is_low else since.max())) if len(since) else "",
         word,
-        usual.format(shown.text(float(np.median(before)))) if len(before) else "",
+        usual.format(shown.quantity.text(float(np.median(before)))) if len(before) else "",
         lines,
-        [(scale.y(value), shown.text(value) if value else "0") for value in ticks],
-        (scale.y(shown.high), f"{'slow' if shown.unit == 'ms' else 'high'} above {shown.text(shown.high)}")
-        if is_high
-        else None,
-        bool(scale.bottom),
+        [(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(shown.quantity.tick, 5)],
+        (y_of(shown.high), shown.high_text) if is_high else None,
+        axis.is_log,
     )
-
-
-def line_name(series: SeriesKey, state: ClusterState) -> str:
-    """Return the member that a series is about, or the statistic of a latency range; "" for the cluster."""
-    if series.kind == "rpc_range":
-        return series.stat
-    if series.kind != "measured":
-        return series.name
-    observer = state.observers.get(series.observer)
-    return (observer and observer.node) or series.observer
 
 
 def spread(positions: Sequence[float], gap: float) -> list[float]:
@@ -440,7 +329,7 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         for bar in stops:
             bar.kind, bar.text = "lost", bar.length
         lanes += [("No writes", stops)] * bool(stops)
-    graphs = [graph(*found, span, summary.end, colours, during) for found in curves.graphs()]
+    graphs = [graph(shown, lines[:_MAX_LINES], span, colours, during) for shown, lines in curves.graphs(summary.end)]
     marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]
     return Chart(
         lanes,

@@ -6,6 +6,8 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, NamedTuple
 
+import numpy as np
+
 from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG, SLOW_MS
 from helios_desktop.core.cluster.history.series import (
     RANGE_STATS,
@@ -20,7 +22,8 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.samples import FRESH_S, value_at
+from helios_desktop.core.graphs.samples import FRESH_S, Array, value_at
+from helios_desktop.core.graphs.time_axis import AxisRange, axis_range
 from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (
     age_text,
@@ -31,6 +34,7 @@ from helios_desktop.core.model.formatting import (
     share_text,
     short_count_text,
 )
+from helios_desktop.core.model.messages import Metric
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
@@ -45,6 +49,8 @@ WAL_FSYNC: Final = "wal_fsync"
 """The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
 RPC_RANGE: Final = "latency:"
 """The keys of the latency graphs of a server without percentiles begin with this, and end with the kind of RPC."""
+LATENCY_VARIANT: Final = "rpc:"
+"""The keys of the further statistics and kinds of RPC begin with this."""
 METRIC: Final = "metric:"
 """The keys of custom metrics begin with this."""
 
@@ -118,6 +124,16 @@ class GraphDefinition:
         """The label of the limit, such as `slow above 128 ms`."""
         return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.high)}"
 
+    @property
+    def full_title(self) -> str:
+        """The title for a graph without its caption."""
+        return f"Latency of {self.key.removeprefix(RPC_RANGE)}" if self.key.startswith(RPC_RANGE) else self.title
+
+    def axis(self, values: Array, usual: float) -> AxisRange:
+        """Return an axis with room for these values, of which there is at least one."""
+        is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
+        return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped)
+
     def value_text(self, value: float) -> str:
         """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
         return "≈" * (self.key in GRAPHS and GRAPHS[self.key].is_estimate) + self.quantity.text(value)
@@ -179,22 +195,23 @@ def standard_graphs() -> list[GraphDefinition]:
     ]
 
 
-def _latency_lines(stat: Stat, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+def _latency_lines(stat: Stat, keys: Collection[SeriesKey], _state: ClusterState, rpc: str = "") -> list[GraphLine]:
     """Return a line per follower; one for all of them if the gateway reports no more."""
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == stat and not _is_other_rpc(key)]
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == stat and _rpc_of(key) == rpc]
     found = [key for key in found if key.observer == found[0].observer]
     peers = [GraphLine(key.name, key) for key in found if key.kind == "peer"]
     return peers or [GraphLine("followers", key, is_member=False) for key in found[:1]]
 
 
 def _other_rpc_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == "p99" and _is_other_rpc(key)]
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == "p99" and _rpc_of(key)]
     found = [key for key in found if key.observer == found[0].observer]
     return [GraphLine(f"{key.name} {key.rpc}".strip(), key, is_member=False) for key in found]
 
 
-def _is_other_rpc(key: SeriesKey) -> bool:
-    return bool(key.rpc) or (key.kind == "rpc" and not is_heartbeat(key.name))
+def _rpc_of(key: SeriesKey) -> str:
+    """Return the kind of RPC, or "" for AppendEntries."""
+    return key.name if key.kind == "rpc" and not is_heartbeat(key.name) else key.rpc
 
 
 def _commit_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
@@ -213,6 +230,29 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
     found = value_at(lag, at_s, 0)
     left_s = None if found is None or found[1] <= IN_FLIGHT_LAG else catch_up_s(lag, at_s)
     return "" if left_s is None else "≈ " + age_text(math.ceil(left_s) * NS)
+
+
+def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
+    """Return the graphs for these series, without custom metrics and the variants of the latency."""
+    return [*range_graphs(keys), *standard_graphs(), *measured_graphs(keys)]
+
+
+def latency_variants(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
+    """Return a graph per kind of RPC and statistic, except for the two that are standard graphs."""
+    found = {(_rpc_of(key), key.stat) for key in keys if key.kind in ("peer", "rpc")} - {("", "p99"), ("", "p50")}
+    return [
+        GraphDefinition(
+            f"{LATENCY_VARIANT}{rpc}:{stat}",
+            f"{rpc or 'Latency'} {stat}",
+            LATENCIES,
+            partial(_latency_lines, stat, rpc=rpc),
+            caption="RPCs from the leader to each follower",
+            highest="slowest follower",
+            topic=Topic.LATENCY,
+            valid_s=math.inf if rpc else FRESH_S,
+        )
+        for rpc, stat in sorted(found)
+    ]
 
 
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
@@ -258,17 +298,23 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
     reports = (observer.report.metrics for observer in state.observers.values())
     metrics = {name: metric for report in reports if report for name, metric in report.value.metrics.items()}
     return [
-        _metric(kind, name, one_line(metrics[name].help) if name in metrics else "")
+        _metric(kind, name, metrics.get(name))
         for kind, name in dict.fromkeys((key.kind, key.name) for key in _keys(keys, "counter", "gauge"))
     ]
 
 
-def _metric(kind: SeriesKind, name: str, help_text: str) -> GraphDefinition:
+def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefinition:
+    help_text = "" if metric is None else one_line(metric.help)
     # The kind is part of the key, so that it is the same in every cluster.
     key, lines = f"{METRIC}{kind}:{name}", partial(_by_observer, kind, name)
     quantity, explanation, caption = COUNTS, help_text, help_text
-    if kind == "counter":
-        how = "Shown as its increase per second. For a histogram, gateways send only the number of observations."
+    if metric is not None and metric.type in ("histogram", "summary"):
+        # Under its own name, the rate of a histogram of durations would read like a duration.
+        name, quantity = f"Count of {name}", RATES
+        caption = "Observations per second. The gateway does not send their values"
+        explanation = f"{help_text}\n{caption}.".strip()
+    elif kind == "counter":
+        how = "Shown as its increase per second."
         quantity, explanation = RATES, f"{help_text}\n{how}".strip()
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
     return GraphDefinition(key, name, quantity, lines, explanation, caption, topic=Topic.CUSTOM_METRICS)

@@ -26,7 +26,7 @@ from helios_desktop.core.graphs.samples import (
     times_without_data,
     value_at,
 )
-from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, axis_range
+from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale
 from helios_desktop.core.model.event import Gap
 from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.incident import Incident
@@ -324,9 +324,7 @@ class GraphRow:
         usual = median(np.concatenate(drawn)) if drawn else 0.0
         for line in self.lines:
             drawn += [line.points.y[:-1][line.points.joins[:-1]], line.points.y[1:][line.points.joins[:-1]]]
-        values = np.concatenate(drawn or [np.zeros(1)])
-        is_whole = not self.definition.quantity.unit and bool((values == np.floor(values)).all())
-        return axis_range(values, usual, is_whole=is_whole, is_level=self.definition.is_stepped)
+        return self.definition.axis(np.concatenate(drawn or [np.zeros(1)]), usual)
 
 
 def whose_text(name: str, values: Sequence[float]) -> str:

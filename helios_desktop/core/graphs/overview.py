@@ -66,17 +66,9 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     if definition.key.startswith(METRIC):
         is_highest = value != min(latest)[0]
         text = amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
-        note = "count" if _is_histogram(definition.title, data) else note
     else:
         text, note = definition.value_text(value), "last" if is_rare else note
     return GraphOverview(text, note or (whose if is_highest else ""), course, is_off)
-
-
-def _is_histogram(name: str, data: VisibleData) -> bool:
-    """Return whether a metric is a histogram, of which gateways only send the number of observations."""
-    reports = (observer.report.metrics for observer in data.state.observers.values())
-    metrics = (report.value.metrics.get(name) for report in reports if report is not None)
-    return any(metric is not None and metric.type in ("histogram", "summary") for metric in metrics)
 
 
 def _present(samples: Sampled, now_s: float, valid_s: float) -> float | None:

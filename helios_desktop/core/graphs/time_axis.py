@@ -84,6 +84,11 @@ class TimeTicks(NamedTuple):
     at_s: list[float]
 
 
+def round_step_s(wanted_s: float) -> float:
+    """Return the shortest round time between two ticks that is at least `wanted_s`."""
+    return next((step for step in _STEPS_S if step >= wanted_s), math.ceil(wanted_s / 604_800) * 604_800)
+
+
 def time_ticks(start_s: float, end_s: float, width_px: float, style: TimeStyle, now_s: float) -> TimeTicks:
     """Return round times in [start_s, end_s], in the zone of `style`, far enough apart for their labels.
 
@@ -92,8 +97,7 @@ def time_ticks(start_s: float, end_s: float, width_px: float, style: TimeStyle, 
     span_s = end_s - start_s
     if not (span_s > 0 and math.isfinite(span_s)):
         return TimeTicks(1, [])
-    wanted_s = span_s * _LABEL_WIDTH_PX / max(width_px, _LABEL_WIDTH_PX)
-    step_s = next((step for step in _STEPS_S if step >= wanted_s), math.ceil(wanted_s / 604_800) * 604_800)
+    step_s = round_step_s(span_s * _LABEL_WIDTH_PX / max(width_px, _LABEL_WIDTH_PX))
     if style is TimeStyle.RELATIVE:
         origin_s = now_s
     else:

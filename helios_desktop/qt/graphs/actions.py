@@ -21,6 +21,7 @@ from helios_desktop.core.model.formatting import (
     zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.graphs.painting import draw_text
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -157,6 +158,8 @@ class GraphActions:
             "Show all graphs" if is_enlarged else "Enlarge", partial(self._panel.enlarge, None if is_enlarged else key)
         )
         if key in shown:  # an open node has graphs of its own
+            if graph.definition.topic is Topic.LATENCY:
+                self._add_latencies(menu.addMenu("Statistic and RPC"), key)
             menu.addAction("Move up", partial(self._move, key, -1)).setEnabled(key != shown[0])
             menu.addAction("Move down", partial(self._move, key, 1)).setEnabled(key != shown[-1])
             menu.addAction("Remove graph", partial(self._panel.toggle, key)).setEnabled(len(shown) > 1)
@@ -187,6 +190,15 @@ class GraphActions:
             QMessageBox(QMessageBox.Icon.Warning, "Save graph", text, parent=self._panel).open()
 
     # Which graphs
+
+    def _add_latencies(self, menu: QMenu, current: str) -> None:
+        panel = self._panel
+        for key, title in panel.selection.titles.items():
+            if panel.selection.graphs[key].definition.topic is Topic.LATENCY:
+                keys = [key if shown == current else shown for shown in panel.shown_keys]
+                action = menu.addAction(title.replace("&", "&&"), partial(panel.show_graphs, keys))
+                action.setCheckable(True)
+                action.setChecked(key == current)
 
     def _move(self, key: str, by: int) -> None:
         keys = self._panel.shown_keys

@@ -19,7 +19,7 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, METRIC
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY_VARIANT, METRIC
 from helios_desktop.core.graphs.overview import COLUMNS, GraphOverview, graph_overview
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -62,6 +62,7 @@ def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
     """Return both lists. The two usual graphs are only in them while they are not in view."""
     usual = {panel.selection.latency, COMMIT_RATE} & {graph.definition.key for graph in panel.graphs}
     graphs = [ListedGraph(key, title) for key, title in panel.selection.titles.items() if key not in usual]
+    graphs = [graph for graph in graphs if not graph.key.startswith(LATENCY_VARIANT) or panel.is_shown(graph.key)]
     metrics = [graph for graph in graphs if graph.key.startswith(METRIC)]
     rows = [ListedGraph("", "More graphs"), *(graph for graph in graphs if not graph.key.startswith(METRIC))]
     if metrics:

@@ -5,7 +5,7 @@ from typing import Final
 
 from PySide6.QtCore import QEvent, QPoint, QPointF, QRect, QSettings, Qt, QTimer, Signal
 from PySide6.QtGui import QColor, QHideEvent, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QResizeEvent, QWheelEvent
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QToolTip, QWidget
 
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.graphs.periods import IncidentMark
@@ -124,6 +124,8 @@ class GraphsPanel(GraphCanvas):
         shape = Qt.CursorShape.OpenHandCursor if self.axis_area.contains(at) else Qt.CursorShape.ArrowCursor
         self.setCursor(Qt.CursorShape.PointingHandCursor if is_name else shape)
         self.setToolTip(plain_tip(self.tip_at(at)))
+        if QToolTip.isVisible():  # the values follow the pointer
+            QToolTip.showText(event.globalPosition().toPoint(), self.toolTip(), self)
 
     def mouseReleaseEvent(self, event: QMouseEvent) -> None:
         """Select a time range, or the event under the pointer."""

@@ -20,6 +20,7 @@ from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.painting import measure_text
 
 _GAP_PX: Final = 8
+_MAX_OUTAGE_LABELS: Final = 10
 _MIN_BAND_PX: Final = 3
 
 
@@ -38,7 +39,7 @@ class Plot(pg.GraphicsView):
         self.setStyleSheet("background: transparent")
         self.box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, defaultPadding=0)
         self._axis: Any = pg.AxisItem("left", pen=pg.mkPen(None), linkView=self.box, maxTickLength=0)
-        self._axis.setStyle(tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
+        self._axis.setStyle(tickAlpha=0, tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
         for item in (self.box, self._axis):
             self.scene().addItem(item)
         self._items: defaultdict[str, list[Any]] = defaultdict(list)
@@ -66,7 +67,8 @@ class Plot(pg.GraphicsView):
         for position, _text in ticks:  # `showGrid` makes a frame several times slower
             self._rule(position, 0, pg.mkPen(look.theme.hairline))
         for marker in look.markers:
-            self._rule(marker.at_ns / NS, 90, pg.mkPen(marker.colour))
+            # On the same pixel as its part in the lanes.
+            self._rule(scale.at(round(scale.x_of(marker.at_ns)) + 0.25) / NS, 90, pg.mkPen(marker.colour))
         self._draw_regions()
         self._draw_lines()
         self._draw_labels()
@@ -150,10 +152,15 @@ class Plot(pg.GraphicsView):
                 since = time_text(span.since_ns, clock_style(look.times))
                 text, x = f"You turned off {TOPIC_NAMES[definition.topic]} at {since}.", scale.clip(span.since_ns)
                 self._label(text, theme.text_secondary, [(x, 1), (x, -1)], [area.height() / 2, *rows])
-        for outage in look.longest_outages(scale) if definition.key == COMMIT_RATE else ():
-            left, right = scale.clip(outage.since_ns), scale.clip(outage.until_ns)
+        outages = look.longest_outages(scale) if definition.key == COMMIT_RATE else []
+        bands = [(scale.clip(outage.since_ns), scale.clip(outage.until_ns)) for outage in outages]
+        for outage, (left, right) in zip(outages[:_MAX_OUTAGE_LABELS], bands, strict=False):
+            reach = measure_text(outage.text, look.measures.axis) + _GAP_PX
             sides = [(left, -1), (right, 1), (left - 16, -1), (right + 16, 1), (right, -1)]
-            self._label(outage.text, theme.critical_text, sides, rows)
+            # A label across another band could be taken for that one's, which only the longest outage is worth.
+            others = [x for band in bands if band != (left, right) for x in band]
+            clear = [(x, way) for x, way in sides if not any(0 < (other - x) * way < reach for other in others)]
+            self._label(outage.text, theme.critical_text, clear + sides * (outage is outages[0]), rows)
         if not graph.lines:
             return
         edges = [(0, 1), (area.width(), -1)]
@@ -168,11 +175,10 @@ class Plot(pg.GraphicsView):
         """Write at the first free place, if there is one. `sides` has an x in pixels, and -1 or 1 for left or right."""
         graph, look, size = self._legend.graph, self._legend.look, self._legend.area.size()
         font, width, scale = ui_font(look.measures.axis), measure_text(text, look.measures.axis), graph.data.scale
-        for x, direction in sides:
-            left = x + direction * _GAP_PX - width * (direction < 0)
+        marks = [scale.x_of(marker.at_ns) for marker in look.markers]
+        lefts = [x + direction * _GAP_PX - width * (direction < 0) for x, direction in sides]
+        for left in sorted(lefts, key=lambda left: any(left - 3 <= x <= left + width + 3 for x in marks)):
             since_ns, until_ns = scale.at(left - 3), scale.at(left + width + 3)
-            if any(since_ns <= marker.at_ns <= until_ns for marker in look.markers):
-                continue
             values = [extents(line.points, since_ns / NS, until_ns / NS) for line in graph.lines]
             bottoms, tops = size.height() * (1 - graph.axis.shares(np.hstack([np.empty((2, 0)), *values])))
             for y in rows:

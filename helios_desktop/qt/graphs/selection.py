@@ -21,6 +21,7 @@ from helios_desktop.core.graphs.definitions import (
     TERM,
     WAL_FSYNC,
     GraphDefinition,
+    latency_variants,
     measured_graphs,
     metric_graphs,
     range_graphs,
@@ -64,6 +65,12 @@ class GraphSelection:
         found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)
         return [key for key in found if key in self.titles] or [self.latency, COMMIT_RATE]
 
+    def with_latency(self, keys: Sequence[str]) -> Sequence[str]:
+        """Return the graphs of an incident and the latency of RPCs. The first and the last graph always have room."""
+        if self.latency == WAL_FSYNC or LATENCY in keys or not keys:
+            return keys
+        return (*keys, LATENCY) if keys[0] == LAG else (LATENCY, *keys)
+
     def shown(self, default_count: int) -> list[str]:
         """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
         # The latency that was chosen for one cluster stands for whichever this one has.
@@ -81,7 +88,10 @@ class GraphSelection:
     def update_source(self, keys: Collection[SeriesKey], state: ClusterState) -> None:
         """Offer the graphs that only some sources have, if they are among these series."""
         ranges = range_graphs(keys)
-        found = {graph.key: graph for graph in (*ranges, *measured_graphs(keys), *metric_graphs(keys, state))}
+        found = {
+            graph.key: graph
+            for graph in (*ranges, *latency_variants(keys), *measured_graphs(keys), *metric_graphs(keys, state))
+        }
         self.latency, self._missing = LATENCY, frozenset({ROUND_TRIP})
         if not any(key.kind in ("rpc", "peer") for key in keys):
             # A source that measures the disks of the members does not measure the RPCs between them.

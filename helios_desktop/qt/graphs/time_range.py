@@ -54,17 +54,21 @@ class VisibleRange(QObject):
         self.length_s: int = length_s if length_s in LENGTHS_S else DEFAULT_LENGTH_S
         self.selected: Span | None = None
         self.recorded: Span | None = None
+        self._room_s: int | None = self.length_s
+        """The length that the data of a new cluster needs; None once the user has chosen a length."""
 
     @property
     def shown_length_s(self) -> int:
-        """`length_s`, or `EVERYTHING` in a replay that is not longer than that."""
-        is_short = self.recorded is not None and self.recorded[1] - self.recorded[0] <= self.length_s
+        """`length_s`, or `EVERYTHING` in a replay that is not longer than that, or less for a new cluster."""
+        if self.recorded is None:
+            return min(self.length_s, self._room_s or self.length_s)
+        is_short = self.recorded[1] - self.recorded[0] <= self.length_s
         return EVERYTHING if is_short else self.length_s
 
     def follow(self, length_s: int) -> None:
         """Show the last `length_s` seconds."""
         self._settings.setValue(_SETTING, length_s)
-        self.length_s, self.selected = length_s, None
+        self.length_s, self.selected, self._room_s = length_s, None, None
         self.changed.emit()
 
     def show_everything(self) -> None:
@@ -94,8 +98,9 @@ class VisibleRange(QObject):
         end_s, length_s = now_ns / NS, self.shown_length_s
         if self.recorded is None:
             known_s = max(1.0, end_s - min(first_s, end_s))
-            room_s = next((step for step in _STEPS_S if step >= known_s), math.ceil(known_s))
-            length_s = min(length_s or math.ceil(known_s), room_s)
+            if self._room_s is not None:
+                self._room_s = next((step for step in _STEPS_S if step >= known_s), math.ceil(known_s))
+            length_s = self.shown_length_s or math.ceil(known_s)
         elif length_s == EVERYTHING:
             return self.recorded[0], max(self.recorded[1], self.recorded[0] + _MIN_LENGTH_S)
         else:

@@ -190,7 +190,8 @@ class IncidentController:
         incident = story.incident
         if self._is_past and self._last_ns and incident.over_ns is None:
             incident = incident.cut_off(self._last_ns)  # so that its lane is as long as its title says
-        return IncidentFocus(incident, range_ns, story.graphs, tuple(mark.at_ns for mark in story.marks))
+        keys = story.graphs if self._is_past else self._panels.charts.selection.with_latency(story.graphs)
+        return IncidentFocus(incident, range_ns, keys, tuple(mark.at_ns for mark in story.marks))
 
     def _latest(self, incident: Incident) -> Incident:
         """Return the last version of an incident that is in memory."""

@@ -29,7 +29,7 @@ async def test_each_key_in_the_bar_has_an_effect() -> None:
     async with view.run_test(size=(120, 35)) as pilot:
         assert "Warning: not verified." in shown(view)
         for key, word in (
-            ("g", "Entries behind"),
+            ("g", "Lag"),
             ("r", "Last hour"),
             ("enter", "Impact on writes"),
             ("end", "move-leader"),

@@ -1,6 +1,7 @@
 """The graphs and lanes of a report."""
 
 from datetime import UTC
+from functools import partial
 
 import numpy as np
 import pytest
@@ -12,12 +13,13 @@ from helios_desktop.core.export.report_graphs import (
     Bar,
     Curve,
     Curves,
-    Scale,
     add_bar,
     graph,
     spread,
     time_ticks,
+    y_on,
 )
+from helios_desktop.core.graphs.time_axis import AxisRange
 from helios_desktop.core.model.formatting import Clock
 from tests.core.cluster.guide import GATEWAY, Guide
 from tests.guide_server import EXAMPLES
@@ -36,38 +38,32 @@ def curve(times_s: list[float], values: list[float], breaks_s: list[float] | Non
 
 def test_graph_shows_the_minimum_and_maximum_of_each_column() -> None:
     drawn = curve([1.1, 1.2, 1.3, 2.5], [5, 1, 9, 4])
-    assert drawn.path(Scale(0, 10).y) == "M2.5 90.0V10.0L4.2 60.0h0.1"
+    assert drawn.path(partial(y_on, AxisRange(0, 10))) == "M2.5 90.0V10.0L4.2 60.0h0.1"
 
 
 @pytest.mark.parametrize(("times_s", "breaks_s"), [([1, 6, 60, 65], []), ([1, 6, 11, 16], [11])])
 def test_no_line_across_a_gap(times_s: list[float], breaks_s: list[float]) -> None:
-    assert curve(times_s, [1, 1, 1, 1], breaks_s).path(Scale(0, 2).y).count("M") == 2
+    assert curve(times_s, [1, 1, 1, 1], breaks_s).path(partial(y_on, AxisRange(0, 2))).count("M") == 2
 
 
 def test_term_changes_in_a_step() -> None:
-    assert curve([1, 6], [2, 3]).path(Scale(0, 4).y, is_stepped=True) == "M2.5 50.0h0.1H10.8L10.8 25.0h0.1"
+    assert (
+        curve([1, 6], [2, 3]).path(partial(y_on, AxisRange(0, 4)), is_stepped=True)
+        == "M2.5 50.0h0.1H10.8L10.8 25.0h0.1"
+    )
 
 
 def test_samples_of_several_checkpoints_are_connected_unless_there_is_a_gap() -> None:
     drawn = curve([1, 6], [1, 1])
     drawn.add(np.array([11.0]), np.array([1.0]), NO_BREAKS)
-    assert drawn.path(Scale(0, 2).y).count("M") == 1
+    assert drawn.path(partial(y_on, AxisRange(0, 2))).count("M") == 1
     drawn.add(np.array([60.0]), np.array([1.0]), NO_BREAKS)
-    assert drawn.path(Scale(0, 2).y).count("M") == 2
+    assert drawn.path(partial(y_on, AxisRange(0, 2))).count("M") == 2
 
 
 def test_samples_outside_the_range_are_left_out() -> None:
     drawn = curve([-5, 5, COLUMNS + 1], [100, 2, 100])
-    assert drawn.path(Scale(0, 4).y) == "M9.2 50.0h0.1"
-
-
-@pytest.mark.parametrize(
-    ("values", "ticks"), [([200, 241], [300, 150, 0]), ([0], [1, 0.5, 0]), ([4, 5, 6, 770], [1000, 100, 10, 1])]
-)
-def test_axis_includes_the_peak_and_is_logarithmic_if_that_is_far_out(values: list[float], ticks: list[float]) -> None:
-    scale = Scale.of(np.array(values), can_be_log=True)
-    assert scale.ticks == ticks
-    assert all(0 <= scale.y(value) <= 100 for value in values)
+    assert drawn.path(partial(y_on, AxisRange(0, 4))) == "M9.2 50.0h0.1"
 
 
 def test_names_of_lines_do_not_cover_each_other() -> None:
@@ -96,7 +92,7 @@ def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
         series.append(time_s, value, origin="", is_after_gap=False)
     store.put(SeriesKey("commit_rate", "", "value", ""), series)
     curves.add(store)
-    drawn = graph(*next(curves.graphs()), SPAN, ClusterState(), {}, (20 * NS, 30 * NS))
+    drawn = graph(*next(curves.graphs(ClusterState())), SPAN, {}, (20 * NS, 30 * NS))
     assert drawn.extreme.split() == ["14", "/s"]
 
 
@@ -108,7 +104,7 @@ def test_latency_without_percentiles_has_a_graph_per_kind_of_rpc() -> None:
     span = guide.observations[0].received_ns, guide.now_ns
     curves = Curves(span, ["latency"])
     curves.add(guide.series)
-    drawn = [graph(*found, span, guide.state, {}, None) for found in curves.graphs()]
+    drawn = [graph(*found, span, {}, None) for found in curves.graphs(guide.state)]
     assert [(shown.title, shown.extreme.split()[0]) for shown in drawn] == [
         ("Latency of append_entries", "2.5"),
         ("Latency of request_vote", "7"),

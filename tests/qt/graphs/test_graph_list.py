@@ -63,7 +63,7 @@ def in_view(window: MainWindow) -> list[str]:
 
 async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: MainWindow, live: Story) -> None:
     assert text(window, "requests") == "requests, 540, +27 /s, add graph"
-    assert text(window, "sessions") == "sessions, 2, highest, add graph"
+    assert text(window, "sessions") == "sessions, 2, on node3, add graph"
     live.now_s += 60
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()

@@ -11,9 +11,9 @@ from unittest import mock
 import msgspec
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
-from PySide6.QtGui import QGuiApplication, QWheelEvent
+from PySide6.QtGui import QAction, QGuiApplication, QWheelEvent
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QFileDialog
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
@@ -325,10 +325,12 @@ def test_range_button_shows_and_changes_the_range(
     menu = RangeMenu(button, panel.range, lambda: None)
     panel.range.changed.connect(lambda: menu.show_range(view.times))
     view.show(live.monitor)
+    assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
     menu.show_range(view.times)
-    assert button.text() == "10\xa0min"
+    assert button.text() == "1\xa0min"
     next(action for action in menu.actions() if action.text() == "1\xa0h").trigger()
     assert button.text() == "1\xa0h"
+    assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
     assert GraphsPanel(view, settings).range.length_s == 3_600
     panel.range.select(START_S, START_S + 90)
     assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
@@ -682,3 +684,61 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     panel.toggle("term")
     panel.show_incident(None)
     assert (panel.shown_keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)
+
+
+def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
+    next(action for action in actions.menu(row).findChildren(QAction) if action.text() == text).trigger()
+
+
+def test_click_on_a_name_isolates_its_line(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    for expected in ({"node3"}, {"node2", "node3"}):
+        y = next(y for line, y in drawn(panel).drawn[0].names if line.line.name == "node3")
+        QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(panel.width() - 50, round(y)))
+        assert {line.line.name for line in graph(panel).lines} == expected
+
+
+def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    before, at = drawn(panel).scale, panel.axis_area.center().toPoint()
+    QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=at)
+    QTest.mouseMove(panel, at + QPoint(100, 0))
+    QTest.mouseRelease(panel, Qt.MouseButton.LeftButton, pos=at + QPoint(100, 0))
+    assert drawn(panel).scale.x_of(before.since_ns) == pytest.approx(100, abs=1)
+
+
+def test_menu_enlarges_a_graph_and_chooses_its_statistic(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    choose(actions, graph(panel), "Enlarge")
+    assert [legend.area.height() for legend in drawn(panel).drawn] == [216]
+    choose(actions, graph(panel), "Latency p90")
+    assert drawn(panel).graphs[0].current["node2"] == 2
+
+
+@pytest.mark.parametrize(("kind", "start"), [("CSV", b"Time (UTC),node2 (ms)"), ("picture", b"\x89PNG")])
+def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes) -> None:
+    run(live, 10)
+    panel.view.show(live.monitor)
+    choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
+    (dialog,) = panel.findChildren(QFileDialog)
+    dialog.fileSelected.emit(str(tmp_path / "saved"))
+    dialog.close()
+    assert (tmp_path / "saved").read_bytes().startswith(start)
+
+
+def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    for number in range(4):
+        go_on(live, 5)
+        live.frame("node1", "custom_metrics", {"metrics": {"duration": {"type": "histogram", "value": number}}})
+    view.show(live.monitor)
+    assert graph(panel, "metric:counter:duration").definition.title == "Count of duration"
+
+
+@pytest.mark.parametrize("cause", ["term", "lag"])
+def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPanel, cause: str) -> None:
+    panel.show_graphs(panel.selection.with_latency((cause, "commit_rate")))
+    assert "latency" in [row.definition.key for row in panel.graphs]

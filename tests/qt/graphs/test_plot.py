@@ -1,44 +1,106 @@
-"""Words in a graph and beside it stay clear of its lines and of each other."""
+"""No peak, lone sample or gap disappears from a plot, and its words stay clear of its lines."""
 
+from collections.abc import Sequence
+from dataclasses import replace
 from itertools import pairwise
 
 import numpy as np
+import pyqtgraph as pg
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from PySide6.QtCore import QRectF
-from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import OutageBand, Period
-from helios_desktop.core.graphs.samples import Samples
+from helios_desktop.core.graphs.samples import Array, Samples
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.qt.graphs.legend import GraphPainter, Look, Marker, spread
+from helios_desktop.qt.graphs.legend import Legend, Look, spread
+from helios_desktop.qt.graphs.plot import Plot
 from helios_desktop.qt.style.measures import measures_for
 from helios_desktop.qt.style.theme import DARK
 
+pytestmark = pytest.mark.usefixtures("qapp")
+START_S = 1_800_000_000
+
+
+def plot_of(
+    values: Array,
+    span_s: float = 1_000,
+    *,
+    breaks: Sequence[int] = (),
+    outages: Sequence[tuple[int, int]] = (),
+    caption: str = "",
+) -> Plot:
+    """Draw evenly spaced values into 1 000 by 100 pixels. A new line begins at each index in `breaks`."""
+    times_s = START_S + np.linspace(0, span_s, len(values))
+    series = {SeriesKey("commit_rate", "", "value"): Samples(times_s, values, times_s[list(breaks)])}
+    graph = GraphRow(replace(next(known for known in standard_graphs() if known.key == COMMIT_RATE), caption=caption))
+    scale, state = TimeScale(START_S * NS, round(START_S + span_s) * NS, 1_000), ClusterState()
+    graph.update(VisibleData([Period(*scale[:2], state, series, ())], scale, scale.until_ns, state))
+    bands = [
+        OutageBand(scale.at(x), scale.at(x), scale.at(x + px), scale.at(x + px), f"no leader for {px} s")
+        for x, px in outages
+    ]
+    look = Look(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, bands, [])
+    plot = Plot(None)
+    plot.setBackgroundBrush(DARK.background)
+    plot.draw(Legend(graph, QRectF(100, 0, 1_000, 100), look))
+    return plot
+
+
+def line_at(plot: Plot, x: int) -> list[int]:
+    """Return the heights at which the line is near `x`, from 0 at the top to 100."""
+    picture = plot.grab().toImage()
+    return [y - 8 for y in range(116) for near in range(98, 103) if picture.pixelColor(x + near, y).lightness() > 110]
+
+
+@pytest.mark.parametrize("span_s", [1, 600, 30 * 86_400])
+@pytest.mark.parametrize(("usual", "peak"), [(1, 8), (1, 900), (1e11, 8e11), (1e-9, 8e-9)])
+def test_peak_gap_and_lone_sample_are_visible_at_any_zoom_and_scale(span_s: int, usual: float, peak: float) -> None:
+    values = np.full(20_001, float(usual))
+    values[10_000] = peak
+    assert min(line_at(plot_of(values, span_s), 500)) < 30
+    lone = plot_of(values[::2_000], span_s, breaks=(5, 6))
+    assert max(line_at(lone, 500)) < 30
+    assert line_at(lone, 350)
+    assert not line_at(lone, 450)
+
+
+def test_zero_is_drawn_on_a_log_scale() -> None:
+    plot = plot_of(np.array([900.0, 1, 1, 1, 0, 0, 0, 1, 1, 1, 1]), 10)
+    assert "Log scale" in dict(plot.labels)
+    assert min(line_at(plot, 500)) > 95
+
+
+def test_text_of_a_server_is_not_read_as_html() -> None:
+    plot = plot_of(np.zeros(99), caption="<b>help</b>")
+    items = plot.box.allChildren()
+    assert [item.toPlainText() for item in items if isinstance(item, pg.TextItem)] == ["<b>help</b>"]
+
+
+def test_curves_avoid_the_slow_settings_of_pyqtgraph() -> None:
+    plot = plot_of(np.arange(100_000.0))
+    (curve,) = (item for item in plot.box.allChildren() if isinstance(item, pg.PlotCurveItem))
+    assert (curve.opts["pen"].widthF(), curve.opts["pen"].isCosmetic()) == (1, True)
+    assert len(curve.getData()[0]) < 2_100
+    assert not any(plot.box.autoRangeEnabled())
+    assert not plot._axis.grid
+
 
 @pytest.mark.parametrize("rate", [0.0, 5.0, 12.0, 20.0, 50.0])
-def test_no_line_passes_through_the_text_of_an_outage(qapp: QApplication, rate: float) -> None:
-    """One second is one pixel."""
-    values = np.array([80.0, *[rate] * 999])
-    series = {SeriesKey("commit_rate", "", "value"): Samples(np.arange(1_000.0), values, np.empty(0))}
-    graph = GraphRow(next(one for one in standard_graphs() if one.key == COMMIT_RATE))
-    periods = [Period(0, 1_000 * NS, ClusterState(), series, ())]
-    graph.update(VisibleData(periods, TimeScale(0, 1_000 * NS, 1_000), 1_000 * NS, ClusterState()))
-    outages = [OutageBand(at * NS, at * NS, (at + 9) * NS, (at + 9) * NS, "no leader for 9 s") for at in (500, 540)]
-    look = Look(DARK, measures_for(1_000), TimeStyle.UTC, short_names(()), {}, outages, [Marker(490 * NS, DARK.mark)])
-    first, second = (label.area for label in GraphPainter(graph, QRectF(0, 0, 1_000, 100), look).labels)
-    assert first.right() < 490
-    assert second.left() > 549
-    for area in (first, second):
-        assert not area.top() <= 100 - 100 * graph.axis.share(rate) <= area.bottom()
+def test_longest_outage_is_labelled_first_and_no_line_passes_through_a_label(rate: float) -> None:
+    plot = plot_of(np.array([80.0, *[rate] * 999]), outages=[(500, 2), (540, 9)])
+    assert [text for text, _place in plot.labels] == ["no leader for 9 s", "no leader for 2 s"]
+    (_, longest), (_, shortest) = plot.labels
+    assert shortest.right() < 500 < 549 < longest.left()
+    assert not any(place.top() < y < place.bottom() for place in (longest, shortest) for y in line_at(plot, 900))
 
 
 @given(st.lists(st.floats(-20, 120), max_size=7))

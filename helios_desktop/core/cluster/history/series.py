@@ -374,6 +374,8 @@ class SeriesStore:
                 ("p50", found.p50_value_ms),
                 ("p90", found.p90_value_ms),
                 ("p99", found.p99_value_ms),
+                ("avg", found.avg_value_ms),
+                ("min", found.min_value_ms),
                 ("max", found.max_value_ms),
             )
             for stat, value in percentiles:

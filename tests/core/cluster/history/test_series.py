@@ -119,7 +119,7 @@ def test_latency_series_come_only_from_the_leader() -> None:
     assert {(key.kind, key.name, key.stat) for key in keys if key.stat != "value"} == {
         (kind, name, stat)
         for kind, name in (("rpc", "append_entries"), ("peer", "node2"), ("peer", "node3"))
-        for stat in ("p50", "p99", "max")
+        for stat in ("p50", "p99", "avg", "min", "max")
     }
     series = scene.series.get(SeriesKey("peer", "node3", "p50"))
     assert series is not None
