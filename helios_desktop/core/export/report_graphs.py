@@ -6,7 +6,7 @@ size. The memory that it uses does not grow with the length of the recording.
 
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import accumulate
 from typing import Final, NamedTuple
@@ -15,12 +15,15 @@ import numpy as np
 import numpy.typing as npt
 
 from helios_desktop.core.cluster.history.roles import role_intervals
-from helios_desktop.core.cluster.history.series import SUMMED_UP_S, SeriesKey, SeriesStore, longest_gap_s
+from helios_desktop.core.cluster.history.series import SeriesKey, SeriesStore
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.report_summary import RangeSummary, RecordedPart, ReportedIncident
 from helios_desktop.core.graphs.definitions import LATENCY, RPC_RANGE, GraphDefinition, GraphLine, source_graphs
-from helios_desktop.core.graphs.time_axis import AxisRange, round_step_s
+from helios_desktop.core.graphs.graph import GraphReading, GraphRow, VisibleData
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.samples import Samples, median
+from helios_desktop.core.graphs.time_axis import AxisRange, TimeScale, round_step_s
 from helios_desktop.core.model.formatting import Clock, duration_text
 from helios_desktop.core.model.health import LOST
 from helios_desktop.core.model.member_colours import MemberColour, member_colours
@@ -164,6 +167,12 @@ class Curve:
         np.minimum.at(self.low, columns, values)
         np.maximum.at(self.high, columns, values)
 
+    def extremes(self) -> Samples:
+        """Return the minimum and the maximum of each column, at the time of its middle."""
+        at = np.array(self.columns)
+        times_s = self._span[0] / NS + (at + 0.5) / COLUMNS * (self._span[1] - self._span[0]) / NS
+        return Samples(times_s.repeat(2), np.column_stack((self.low, self.high))[at].ravel(), np.empty(0))
+
     def path(self, y_of: Callable[[float], float], *, is_stepped: bool = False) -> str:
         """Return the SVG path. `y_of` returns the position of a value, from 0 at the top to `GRAPH_HEIGHT`."""
         points: list[str] = []
@@ -186,11 +195,14 @@ class Curves:
     def __init__(self, span: Range, keys: Sequence[str]) -> None:
         self.span, self.keys = span, keys
         self._curves: dict[SeriesKey, Curve] = {}
+        self._known: set[SeriesKey] = set()
 
     def add(self, store: SeriesStore) -> None:
         """Add the samples of these series."""
-        keys = store.keys()
-        wanted = {line.key for shown in self._definitions(keys) for line in shown.lines(keys, ClusterState())}
+        keys, wanted = set(store.keys()), set[SeriesKey]()
+        if keys != self._known:
+            self._known = keys
+            wanted = {line.key for shown in self._definitions(keys) for line in shown.lines(keys, ClusterState())}
         for key, series in store.items():
             if key in wanted and key not in self._curves and len(self._curves) < MAX_CURVES:
                 self._curves[key] = Curve(self.span)
@@ -248,22 +260,25 @@ def graph(
     span: Range,
     colours: Mapping[str, MemberColour],
     during: Range | None,
+    affected: tuple[str, ...] = (),
 ) -> ReportGraph:
     """Draw a graph of the time range `span`.
 
-    during: the time of an incident. The extreme is that within it, as in the window, and the usual value that before it
+    during, affected: the time and the members of an incident, which the reading is about
     """
-    lows, highs = np.array([curve.low for _, curve in found]), np.array([curve.high for _, curve in found])
-    drawn = np.concatenate([lows[np.isfinite(lows)], highs[np.isfinite(highs)]])
-    axis = shown.axis(drawn, float(np.median(drawn)))
-    y_of = partial(y_on, axis)
-    ends_ns = span if during is None else (during[0], during[1] + round(SUMMED_UP_S * NS))
-    first, last = (min(COLUMNS - 1, int(percent(at_ns, span) / 100 * COLUMNS)) for at_ns in ends_ns)
-    is_low = shown.is_low_bad and during is not None
-    # The numbers beside the graph are those of the average, and not of its minimum and maximum.
-    lows, highs = (values[[not series.key.is_bound for series, _curve in found]] for values in (lows, highs))
-    since, before = (lows if is_low else highs)[:, first : last + 1], highs[:, : first if during else COLUMNS]
-    since, before = since[np.isfinite(since)], before[np.isfinite(before)]
+    row, state = GraphRow(replace(shown, lines=lambda _keys, _state: [line for line, _ in found])), ClusterState()
+    period = Period(*span, state, {line.key: curve.extremes() for line, curve in found}, ())
+    half_column_s = (span[1] - span[0]) / NS / COLUMNS / 2
+    studied = during and (during[0] / NS - half_column_s, during[1] / NS + half_column_s)
+    row.update(VisibleData([period], TimeScale(*span, COLUMNS), span[1], state, studied=studied, affected=affected))
+    axis, reading, y_of = row.axis, row.extreme() or GraphReading(), partial(y_on, row.axis)
+    values = np.concatenate(
+        [curve.high[curve.columns] for line, curve in found if not line.key.is_bound] or [np.empty(0)]
+    )
+    if during is None and len(values):
+        reading = GraphReading(
+            shown.value_text(values.max()), f"usually {shown.value_text(median(values))}", extreme="peak"
+        )
     lines: list[DrawnLine] = []
     for series, curve in found:
         name = series.name
@@ -275,17 +290,12 @@ def graph(
     named = sorted((line for line in lines if line.name), key=lambda line: line.y)
     for line, y in zip(named, spread([line.y for line in named], _NAME_GAP), strict=True):
         line.y = y
-    is_high = highs.max() > shown.high > axis.low
-    word, usual = ("highest", "{} before") if shown.is_stepped else ("peak", "usually {}")
-    if is_low and during is not None:
-        times_s = np.linspace(span[0] / NS, span[1] / NS, COLUMNS, endpoint=False)
-        has_gap = any(longest_gap_s(times_s[curve.columns], during[0] / NS, during[1] / NS) for _, curve in found)
-        word = "lowest seen" if has_gap else "lowest"
+    is_high = values.max(initial=0) > shown.high > axis.low
     return ReportGraph(
         shown.full_title,
-        shown.value_text(float(since.min() if is_low else since.max())) if len(since) else "",
-        word,
-        usual.format(shown.quantity.text(float(np.median(before)))) if len(before) else "",
+        reading.value,
+        reading.extreme,
+        reading.detail,
         lines,
         [(round(GRAPH_HEIGHT * (1 - share), 2), text) for share, text in axis.ticks(shown.quantity.tick, 5)],
         (y_of(shown.high), shown.high_text) if is_high else None,
@@ -329,7 +339,10 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         for bar in stops:
             bar.kind, bar.text = "lost", bar.length
         lanes += [("No writes", stops)] * bool(stops)
-    graphs = [graph(shown, lines[:_MAX_LINES], span, colours, during) for shown, lines in curves.graphs(summary.end)]
+    graphs = [
+        graph(shown, lines[:_MAX_LINES], span, colours, during, story.incident.nodes if story else ())
+        for shown, lines in curves.graphs(summary.end)
+    ]
     marks = [round(percent(mark.at_ns, span), 2) for mark in (() if story is None else story.marks)]
     return Chart(
         lanes,

@@ -163,7 +163,7 @@ class GraphRow:
         """Read the values at this time, or else the latest or the extreme ones."""
         if pointed_ns is None:
             self.current = {line.line.name: line.last[1] for line in self.lines if not line.has_ended}
-            self.reading = self._extreme() or self._latest()
+            self.reading = self.extreme() or self._latest()
             return
         at_s, valid_s = min(pointed_ns, self.data.now_ns) / NS, self.definition.valid_s
         reach_s = POINTER_REACH_S if valid_s == FRESH_S or math.isinf(valid_s) else valid_s / 2
@@ -271,7 +271,7 @@ class GraphRow:
             )
         return GraphReading(self.definition.value_text(value), detail, name, is_high=value > self.definition.high)
 
-    def _extreme(self) -> GraphReading | None:
+    def extreme(self) -> GraphReading | None:
         """Return the extreme value of the studied time, and what is usual for its line outside of that time."""
         if self.data.studied is None:
             return None

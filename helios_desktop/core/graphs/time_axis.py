@@ -127,8 +127,11 @@ class AxisRange(NamedTuple):
     has_zero: bool = False
 
     def position(self, values: Floats) -> Floats:
-        """Return the coordinates of values. On a log scale 0 is at the bottom, and is not left out."""
-        return np.log10(np.maximum(values, self.low)) if self.is_log else values
+        """Return the coordinates of values. On a log scale 0 is at the bottom, and is not left out.
+
+        Linear ones are in units of the range, because Qt draws nothing through a transform with a tiny factor.
+        """
+        return np.log10(np.maximum(values, self.low)) if self.is_log else values / (self.top - self.low)
 
     def shares(self, values: Floats) -> Floats:
         """Return the heights of values, from 0 at the bottom to 1 at the top."""

@@ -18,11 +18,11 @@ class MemberColour(NamedTuple):
 _COLOURS: Final = (
     ("#2fb3ae", "#087c80"),
     ("#c592f0", "#8a3fc7"),
-    ("#b9e8a0", "#3f5c0c"),
+    ("#b9e8a0", "#587a00"),
     ("#ff8fc0", "#c2257f"),
     ("#7c7cff", "#2a2aa8"),
-    ("#c4ecff", "#23404f"),
-    ("#45b649", "#12851a"),
+    ("#c4ecff", "#4a5a70"),
+    ("#45b649", "#14501a"),
 )
 """None is amber or red, which stand for problems."""
 _STROKES: Final[tuple[Stroke, ...]] = ("solid", "dashed", "dotted")

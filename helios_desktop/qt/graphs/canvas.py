@@ -21,6 +21,7 @@ from PySide6.QtWidgets import QWidget
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import (
+    COMMIT_RATE,
     LAG,
     standard_graphs,
 )
@@ -442,8 +443,9 @@ class GraphCanvas(QWidget):
         while len(self.plots) < len(self.drawn):
             self.plots.append(Plot(self))
             self.plot_added.emit()
+        effects = [graph for graph in self.graphs if graph.definition.key == COMMIT_RATE] or self.graphs[-1:]
         for plot, legend in zip(self.plots, self.drawn, strict=False):
-            plot.draw(legend)
+            plot.draw(legend, is_effect=legend.graph in effects)
         for number, plot in enumerate(self.plots):
             plot.setVisible(number < len(self.drawn))
 

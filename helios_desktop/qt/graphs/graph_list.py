@@ -5,7 +5,7 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 from PySide6.QtCore import QPointF, QRectF, QSize, Qt
-from PySide6.QtGui import QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
+from PySide6.QtGui import QFontMetricsF, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import (
     QAbstractItemView,
     QFrame,
@@ -26,6 +26,7 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.style.style_sheet import RADIUS
+from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import (
@@ -293,7 +294,9 @@ class _GraphDelegate(QStyledItemDelegate):
             width = draw_text(None, QPointF(), overview.value, theme.text, px, MEDIUM)
             draw_text(painter, at - QPointF(width, 0), overview.value, theme.text, px, MEDIUM)
             before = at - QPointF(max(_VALUE_PX * scale, width + ICON_PX / 2), 0)
-            end = min(end, draw_text_before(painter, before, overview.note, theme.text_tertiary, px) - ICON_PX / 2)
+            room = (_NOTE_PX + _MAX_COURSE_PX / 2) * scale
+            note = QFontMetricsF(ui_font(px)).elidedText(overview.note, Qt.TextElideMode.ElideMiddle, room)
+            end = min(end, draw_text_before(painter, before, note, theme.text_tertiary, px) - ICON_PX / 2)
         start = max(
             area.left() + _NAME_PX * scale, area.right() - _SIGN_PX - (_VALUE_PX + _NOTE_PX + _MAX_COURSE_PX) * scale
         )

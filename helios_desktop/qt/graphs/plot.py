@@ -10,7 +10,6 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.graphs.definitions import COMMIT_RATE
 from helios_desktop.core.graphs.samples import Polyline, extents, only, split_at, widened
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
@@ -46,8 +45,9 @@ class Plot(pg.GraphicsView):
         self._used = Counter[str]()
         self.labels: list[tuple[str, QRectF]] = []
 
-    def draw(self, legend: Legend) -> None:
-        """Show the graph of this legend, in its area of the parent."""
+    def draw(self, legend: Legend, *, is_effect: bool = True) -> None:
+        """Show the graph of this legend, in its area of the parent. If `is_effect`, outages are red and labelled."""
+        self._is_effect = is_effect
         self._legend, graph, look, area = legend, legend.graph, legend.look, legend.area
         axis, scale = graph.axis, graph.data.scale
         self._used.clear()
@@ -101,7 +101,7 @@ class Plot(pg.GraphicsView):
 
     def _draw_regions(self) -> None:
         graph, look = self._legend.graph, self._legend.look
-        theme, is_effect = look.theme, graph.definition.key == COMMIT_RATE
+        theme, is_effect = look.theme, self._is_effect
         for since_s, until_s in graph.gaps([(band.since_ns / NS, band.until_ns / NS) for band in look.outages]):
             self._region(since_s, until_s, QBrush(theme.mark, Qt.BrushStyle.BDiagPattern))
         for outage in look.outages:
@@ -152,7 +152,7 @@ class Plot(pg.GraphicsView):
                 since = time_text(span.since_ns, clock_style(look.times))
                 text, x = f"You turned off {TOPIC_NAMES[definition.topic]} at {since}.", scale.clip(span.since_ns)
                 self._label(text, theme.text_secondary, [(x, 1), (x, -1)], [area.height() / 2, *rows])
-        outages = look.longest_outages(scale) if definition.key == COMMIT_RATE else []
+        outages = look.longest_outages(scale) if self._is_effect else []
         bands = [(scale.clip(outage.since_ns), scale.clip(outage.until_ns)) for outage in outages]
         for outage, (left, right) in zip(outages[:_MAX_OUTAGE_LABELS], bands, strict=False):
             reach = measure_text(outage.text, look.measures.axis) + _GAP_PX

@@ -143,9 +143,9 @@ def test_report_about_etcd_does_not_say_gateway(tmp_path: Path) -> None:
     assert colours == {name: one.light for name, one in member_colours(["n1", "n2", "n3"]).items()}
 
 
-def test_lowest_value_is_only_the_lowest_seen_if_data_is_missing(tmp_path: Path) -> None:
+def test_no_lowest_value_is_claimed_if_data_is_missing(tmp_path: Path) -> None:
     page = report(record(tmp_path / "killed.helios", read_run(RECORDINGS / f"single-killed{SUFFIX}").product))
-    assert "lowest seen" in page.text
+    assert "s without data" in page.text
 
 
 @pytest.mark.slow

@@ -62,7 +62,7 @@ def line_at(plot: Plot, x: int) -> list[int]:
 
 
 @pytest.mark.parametrize("span_s", [1, 600, 30 * 86_400])
-@pytest.mark.parametrize(("usual", "peak"), [(1, 8), (1, 900), (1e11, 8e11), (1e-9, 8e-9)])
+@pytest.mark.parametrize(("usual", "peak"), [(1, 8), (1, 900), (1e11, 8e11), (1e-9, 8e-9), (1e199, 8e199)])
 def test_peak_gap_and_lone_sample_are_visible_at_any_zoom_and_scale(span_s: int, usual: float, peak: float) -> None:
     values = np.full(20_001, float(usual))
     values[10_000] = peak
@@ -71,6 +71,11 @@ def test_peak_gap_and_lone_sample_are_visible_at_any_zoom_and_scale(span_s: int,
     assert max(line_at(lone, 500)) < 30
     assert line_at(lone, 350)
     assert not line_at(lone, 450)
+
+
+def test_time_without_data_is_hatched() -> None:
+    picture = plot_of(np.ones(3), breaks=(1,)).grab().toImage()
+    assert 5 < sum(picture.pixelColor(x, 90) != DARK.background for x in range(300, 400)) < 50
 
 
 def test_zero_is_drawn_on_a_log_scale() -> None:
