@@ -5,7 +5,7 @@ from typing import Any, Final, NamedTuple
 
 import numpy as np
 from PySide6.QtCore import QPointF, QRectF, QSize, Qt
-from PySide6.QtGui import QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
+from PySide6.QtGui import QFontMetricsF, QKeyEvent, QMouseEvent, QPainter, QPaintEvent, QPen, QResizeEvent, QShowEvent
 from PySide6.QtWidgets import (
     QAbstractItemView,
     QFrame,
@@ -19,13 +19,14 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY_VARIANT, METRIC
+from helios_desktop.core.graphs.overview import COLUMNS, GraphOverview, graph_overview
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.definitions import COMMIT_RATE, METRIC
-from helios_desktop.qt.graphs.overview import COLUMNS, GraphOverview, graph_overview
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
 from helios_desktop.qt.style.style_sheet import RADIUS
+from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.dialogs import Index
 from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.widgets.painting import (
@@ -62,6 +63,7 @@ def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
     """Return both lists. The two usual graphs are only in them while they are not in view."""
     usual = {panel.selection.latency, COMMIT_RATE} & {graph.definition.key for graph in panel.graphs}
     graphs = [ListedGraph(key, title) for key, title in panel.selection.titles.items() if key not in usual]
+    graphs = [graph for graph in graphs if not graph.key.startswith(LATENCY_VARIANT) or panel.is_shown(graph.key)]
     metrics = [graph for graph in graphs if graph.key.startswith(METRIC)]
     rows = [ListedGraph("", "More graphs"), *(graph for graph in graphs if not graph.key.startswith(METRIC))]
     if metrics:
@@ -292,7 +294,9 @@ class _GraphDelegate(QStyledItemDelegate):
             width = draw_text(None, QPointF(), overview.value, theme.text, px, MEDIUM)
             draw_text(painter, at - QPointF(width, 0), overview.value, theme.text, px, MEDIUM)
             before = at - QPointF(max(_VALUE_PX * scale, width + ICON_PX / 2), 0)
-            end = min(end, draw_text_before(painter, before, overview.note, theme.text_tertiary, px) - ICON_PX / 2)
+            room = (_NOTE_PX + _MAX_COURSE_PX / 2) * scale
+            note = QFontMetricsF(ui_font(px)).elidedText(overview.note, Qt.TextElideMode.ElideMiddle, room)
+            end = min(end, draw_text_before(painter, before, note, theme.text_tertiary, px) - ICON_PX / 2)
         start = max(
             area.left() + _NAME_PX * scale, area.right() - _SIGN_PX - (_VALUE_PX + _NOTE_PX + _MAX_COURSE_PX) * scale
         )

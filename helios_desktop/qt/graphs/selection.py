@@ -11,7 +11,7 @@ from PySide6.QtCore import (
 
 from helios_desktop.core.cluster.history.series import SeriesKey, is_heartbeat
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.qt.graphs.definitions import (
+from helios_desktop.core.graphs.definitions import (
     COMMIT_RATE,
     LAG,
     LATENCY,
@@ -21,11 +21,12 @@ from helios_desktop.qt.graphs.definitions import (
     TERM,
     WAL_FSYNC,
     GraphDefinition,
+    latency_variants,
     measured_graphs,
     metric_graphs,
     range_graphs,
 )
-from helios_desktop.qt.graphs.graph import GraphRow
+from helios_desktop.core.graphs.graph import GraphRow
 
 _SETTING: Final = "graphs"
 _DEFAULT: Final = (COMMIT_RATE, LAG, TERM)
@@ -64,6 +65,12 @@ class GraphSelection:
         found = dict.fromkeys(between_members if key == LATENCY else key for key in keys)
         return [key for key in found if key in self.titles] or [self.latency, COMMIT_RATE]
 
+    def with_latency(self, keys: Sequence[str]) -> Sequence[str]:
+        """Return the graphs of an incident and the latency of RPCs. The first and the last graph always have room."""
+        if self.latency == WAL_FSYNC or LATENCY in keys or not keys:
+            return keys
+        return (*keys, LATENCY) if keys[0] == LAG else (LATENCY, *keys)
+
     def shown(self, default_count: int) -> list[str]:
         """Return the selected graphs in their order, or `default_count` default graphs if none is selected."""
         # The latency that was chosen for one cluster stands for whichever this one has.
@@ -81,7 +88,10 @@ class GraphSelection:
     def update_source(self, keys: Collection[SeriesKey], state: ClusterState) -> None:
         """Offer the graphs that only some sources have, if they are among these series."""
         ranges = range_graphs(keys)
-        found = {graph.key: graph for graph in (*ranges, *measured_graphs(keys), *metric_graphs(keys, state))}
+        found = {
+            graph.key: graph
+            for graph in (*ranges, *latency_variants(keys), *measured_graphs(keys), *metric_graphs(keys, state))
+        }
         self.latency, self._missing = LATENCY, frozenset({ROUND_TRIP})
         if not any(key.kind in ("rpc", "peer") for key in keys):
             # A source that measures the disks of the members does not measure the RPCs between them.
@@ -92,7 +102,6 @@ class GraphSelection:
         if not any(key.rpc or (key.kind == "rpc" and not is_heartbeat(key.name)) for key in keys):
             self._missing |= {OTHER_RPCS}
         for key in self.graphs.keys() - self._standard - found.keys():
-            if (plot := self.graphs.pop(key).plot) is not None:
-                plot.deleteLater()
+            del self.graphs[key]
         for key, definition in found.items():
             self.graphs.setdefault(key, GraphRow(definition)).definition = definition

@@ -11,24 +11,25 @@ from unittest import mock
 import msgspec
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
-from PySide6.QtGui import QGuiApplication, QWheelEvent
+from PySide6.QtGui import QAction, QGuiApplication, QWheelEvent
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QFileDialog
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.graph import GraphReading, GraphRow, IncidentFocus, VisibleData
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
-from helios_desktop.qt.graphs.graph import GraphReading, GraphRow, IncidentFocus, VisibleData
-from helios_desktop.qt.graphs.history import History, Period
+from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.time_axis import TimeScale
 from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
@@ -87,6 +88,11 @@ def drawn(panel: GraphsPanel) -> GraphsPanel:
 
 def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
     return drawn(panel).selection.graphs[key]
+
+
+def labels(panel: GraphsPanel) -> set[str]:
+    drawn(panel)._load_pyqtgraph()
+    return {text for text, _place in panel.plots[0].labels}
 
 
 def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
@@ -172,7 +178,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     view.show(live.monitor)
     assert reading(panel) == ("Off", "")
     assert max(graph(panel).values())[0] <= START_S + 20
-    assert "You turned off Latency at 22:13:40." in [label.text for label in drawn(panel).drawn[0].labels]
+    assert "You turned off Latency at 22:13:40." in labels(panel)
     picture, at = panel.grab().toImage(), place(panel, START_S + 50, y=round(drawn(panel).drawn[0].area.top()) + 9)
     assert {picture.pixelColor(at + QPoint(x, 0)).name() for x in range(20)} == {DARK.surface.name()}
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
@@ -182,7 +188,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert Topic.LATENCY in live.monitor.topics
 
 
-def test_line_of_the_new_leader_ends_and_is_named_there(panel: GraphsPanel, view: ViewContext) -> None:
+def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view: ViewContext) -> None:
     cluster = RealCluster()
     cluster.open()
     cluster.run(20)
@@ -194,7 +200,7 @@ def test_line_of_the_new_leader_ends_and_is_named_there(panel: GraphsPanel, view
         panel.refresh()
         assert cluster.story.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
-    assert "node-1" in [label.text for label in drawn(panel).drawn[0].labels]
+    assert "node-1" in [line.line.name for line, _y in drawn(panel).drawn[0].names]
 
 
 def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
@@ -282,7 +288,6 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     qtbot.waitUntil(lambda: selected.count() == 1)
     assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
     assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
-    assert not {label.text for label in drawn(panel).drawn[0].labels} & set(view.state.members), "no line stands out"
     QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
     assert panel.range.selected is None
     qtbot.waitUntil(lambda: selected.count() == 2)
@@ -320,10 +325,12 @@ def test_range_button_shows_and_changes_the_range(
     menu = RangeMenu(button, panel.range, lambda: None)
     panel.range.changed.connect(lambda: menu.show_range(view.times))
     view.show(live.monitor)
+    assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
     menu.show_range(view.times)
-    assert button.text() == "10\xa0min"
+    assert button.text() == "1\xa0min"
     next(action for action in menu.actions() if action.text() == "1\xa0h").trigger()
     assert button.text() == "1\xa0h"
+    assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
     assert GraphsPanel(view, settings).range.length_s == 3_600
     panel.range.select(START_S, START_S + 90)
     assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
@@ -668,10 +675,8 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     assert disk.reading.point[1] == max(value for _at_s, _name, value in disk.values())
     assert disk.reading.detail.startswith("usually")
     assert commits.reading.extreme == "lowest"
-    assert {incident.node, "Log scale", f"slow above 128{NBSP}ms"} <= {
-        label.text for label in drawn(panel).drawn[0].labels
-    }
-    assert [lane and lane.node for lane in drawn(panel).lane_rows][:2] == [incident.node, incident.new_leader]
+    assert {"Log scale", f"slow above 128{NBSP}ms"} <= labels(panel)
+    assert [lane and lane.node for lane in drawn(panel).lane_rows] == sorted(view.state.members)
     assert not panel.grab().isNull()
     panel.show_incident(IncidentFocus(incident, None, keys))
     drawn(panel)
@@ -679,3 +684,61 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     panel.toggle("term")
     panel.show_incident(None)
     assert (panel.shown_keys, panel.range.selected) == (["wal_fsync", "commit_rate"], None)
+
+
+def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
+    next(action for action in actions.menu(row).findChildren(QAction) if action.text() == text).trigger()
+
+
+def test_click_on_a_name_isolates_its_line(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    for expected in ({"node3"}, {"node2", "node3"}):
+        y = next(y for line, y in drawn(panel).drawn[0].names if line.line.name == "node3")
+        QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(panel.width() - 50, round(y)))
+        assert {line.line.name for line in graph(panel).lines} == expected
+
+
+def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    before, at = drawn(panel).scale, panel.axis_area.center().toPoint()
+    QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=at)
+    QTest.mouseMove(panel, at + QPoint(100, 0))
+    QTest.mouseRelease(panel, Qt.MouseButton.LeftButton, pos=at + QPoint(100, 0))
+    assert drawn(panel).scale.x_of(before.since_ns) == pytest.approx(100, abs=1)
+
+
+def test_menu_enlarges_a_graph_and_chooses_its_statistic(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 10)
+    view.show(live.monitor)
+    choose(actions, graph(panel), "Enlarge")
+    assert [legend.area.height() for legend in drawn(panel).drawn] == [216]
+    choose(actions, graph(panel), "Latency p90")
+    assert drawn(panel).graphs[0].current["node2"] == 2
+
+
+@pytest.mark.parametrize(("kind", "start"), [("CSV", b"Time (UTC),node2 (ms)"), ("picture", b"\x89PNG")])
+def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes) -> None:
+    run(live, 10)
+    panel.view.show(live.monitor)
+    choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
+    (dialog,) = panel.findChildren(QFileDialog)
+    dialog.fileSelected.emit(str(tmp_path / "saved"))
+    dialog.close()
+    assert (tmp_path / "saved").read_bytes().startswith(start)
+
+
+def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    for number in range(4):
+        go_on(live, 5)
+        live.frame("node1", "custom_metrics", {"metrics": {"duration": {"type": "histogram", "value": number}}})
+    view.show(live.monitor)
+    assert graph(panel, "metric:counter:duration").definition.title == "Count of duration"
+
+
+@pytest.mark.parametrize("cause", ["term", "lag"])
+def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPanel, cause: str) -> None:
+    panel.show_graphs(panel.selection.with_latency((cause, "commit_rate")))
+    assert "latency" in [row.definition.key for row in panel.graphs]

@@ -1,10 +1,12 @@
-"""Which graphs there are: their lines, units, and why one is empty."""
+"""Which graphs there are: their titles, lines and units."""
 
 import math
 from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, NamedTuple
+
+import numpy as np
 
 from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG, SLOW_MS
 from helios_desktop.core.cluster.history.series import (
@@ -20,6 +22,8 @@ from helios_desktop.core.cluster.history.series import (
 )
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.graphs.samples import FRESH_S, Array, value_at
+from helios_desktop.core.graphs.time_axis import AxisRange, axis_range
 from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (
     age_text,
@@ -30,18 +34,9 @@ from helios_desktop.core.model.formatting import (
     share_text,
     short_count_text,
 )
+from helios_desktop.core.model.messages import Metric
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.qt.graphs.samples import FRESH_S, value_at
-from helios_desktop.qt.wording.absences import (
-    commit_absence,
-    lag_absence,
-    latency_absence,
-    metric_absence,
-    round_trip_absence,
-    status_absence,
-)
-from helios_desktop.qt.wording.connection_text import node_name_of
 
 LATENCY: Final = "latency"
 COMMIT_RATE: Final = "commit_rate"
@@ -54,6 +49,8 @@ WAL_FSYNC: Final = "wal_fsync"
 """The graph of a rule that takes the place of the latency, if a source measures disks and not RPCs."""
 RPC_RANGE: Final = "latency:"
 """The keys of the latency graphs of a server without percentiles begin with this, and end with the kind of RPC."""
+LATENCY_VARIANT: Final = "rpc:"
+"""The keys of the further statistics and kinds of RPC begin with this."""
 METRIC: Final = "metric:"
 """The keys of custom metrics begin with this."""
 
@@ -95,7 +92,6 @@ class GraphDefinition:
 
     key:        never changed, because settings contain it
     lines:      selects the lines from the known series
-    absence:    explains why there is no data, at a time in epoch nanoseconds
     caption:    written into the graph
     highest:    what the gutter calls the highest of several lines; "" for its name
     topic:      the subscription that it needs
@@ -109,7 +105,6 @@ class GraphDefinition:
     title: str
     quantity: Quantity
     lines: Callable[[Collection[SeriesKey], ClusterState], Sequence[GraphLine]]
-    absence: Callable[[ClusterState, int], str]
     explanation: str = ""
     caption: str = ""
     highest: str = ""
@@ -123,6 +118,21 @@ class GraphDefinition:
     def is_low_bad(self) -> bool:
         """Whether the lowest value of an incident is its extreme, and not the highest."""
         return self.key == COMMIT_RATE or (self.key in GRAPHS and GRAPHS[self.key].is_low_bad)
+
+    @property
+    def high_text(self) -> str:
+        """The label of the limit, such as `slow above 128 ms`."""
+        return f"{'slow' if self.quantity is LATENCIES else 'high'} above {self.quantity.tick(self.high)}"
+
+    @property
+    def full_title(self) -> str:
+        """The title for a graph without its caption."""
+        return f"Latency of {self.key.removeprefix(RPC_RANGE)}" if self.key.startswith(RPC_RANGE) else self.title
+
+    def axis(self, values: Array, usual: float) -> AxisRange:
+        """Return an axis with room for these values, of which there is at least one."""
+        is_whole = not self.quantity.unit and bool((values == np.floor(values)).all())
+        return axis_range(values, usual, is_whole=is_whole, is_level=self.is_stepped)
 
     def value_text(self, value: float) -> str:
         """Return a value with its unit, after `≈` if it comes from the buckets of a histogram."""
@@ -144,7 +154,6 @@ def standard_graphs() -> list[GraphDefinition]:
         "Latency p99",
         LATENCIES,
         partial(_latency_lines, "p99"),
-        latency_absence,
         "99th percentile of the last 100 RPCs from the leader to each follower.",
         caption="RPCs from the leader to each follower",
         highest="slowest follower",
@@ -165,26 +174,20 @@ def standard_graphs() -> list[GraphDefinition]:
             "Average round trip",
             LATENCIES,
             partial(_by_name, "round_trip"),
-            round_trip_absence,
             round_trip,
             caption="From the leader to each follower, moving average",
             highest=latency.highest,
             valid_s=ROUND_TRIP_VALID_S,
         ),
-        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, commit_absence, topic=Topic.STATUS),
-        GraphDefinition(
-            LAG, "Lag", COUNTS, partial(_by_name, "lag"), lag_absence, lag, topic=Topic.STATUS, note=_catch_up_text
-        ),
-        GraphDefinition(TERM, "Term", COUNTS, _term_lines, status_absence, term, topic=Topic.STATUS, is_stepped=True),
-        GraphDefinition(
-            "messages", "Messages received", RATES, partial(_by_observer, "messages", ""), status_absence, messages
-        ),
+        GraphDefinition(COMMIT_RATE, "Commits", RATES, _commit_lines, topic=Topic.STATUS),
+        GraphDefinition(LAG, "Lag", COUNTS, partial(_by_name, "lag"), lag, topic=Topic.STATUS, note=_catch_up_text),
+        GraphDefinition(TERM, "Term", COUNTS, _term_lines, term, topic=Topic.STATUS, is_stepped=True),
+        GraphDefinition("messages", "Messages received", RATES, partial(_by_observer, "messages", ""), messages),
         GraphDefinition(
             OTHER_RPCS,
             "Other RPCs p99",
             LATENCIES,
             _other_rpc_lines,
-            lambda _state, _now_ns: "No votes or snapshots were sent in this period.",
             "99th percentile of the RPCs for votes and snapshots, whenever one was sent.",
             topic=Topic.LATENCY,
             valid_s=math.inf,
@@ -192,22 +195,23 @@ def standard_graphs() -> list[GraphDefinition]:
     ]
 
 
-def _latency_lines(stat: Stat, keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
+def _latency_lines(stat: Stat, keys: Collection[SeriesKey], _state: ClusterState, rpc: str = "") -> list[GraphLine]:
     """Return a line per follower; one for all of them if the gateway reports no more."""
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == stat and not _is_other_rpc(key)]
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == stat and _rpc_of(key) == rpc]
     found = [key for key in found if key.observer == found[0].observer]
     peers = [GraphLine(key.name, key) for key in found if key.kind == "peer"]
     return peers or [GraphLine("followers", key, is_member=False) for key in found[:1]]
 
 
 def _other_rpc_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
-    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == "p99" and _is_other_rpc(key)]
+    found = [key for key in _keys(keys, "peer", "rpc") if key.stat == "p99" and _rpc_of(key)]
     found = [key for key in found if key.observer == found[0].observer]
     return [GraphLine(f"{key.name} {key.rpc}".strip(), key, is_member=False) for key in found]
 
 
-def _is_other_rpc(key: SeriesKey) -> bool:
-    return bool(key.rpc) or (key.kind == "rpc" and not is_heartbeat(key.name))
+def _rpc_of(key: SeriesKey) -> str:
+    """Return the kind of RPC, or "" for AppendEntries."""
+    return key.name if key.kind == "rpc" and not is_heartbeat(key.name) else key.rpc
 
 
 def _commit_lines(keys: Collection[SeriesKey], _state: ClusterState) -> list[GraphLine]:
@@ -228,6 +232,29 @@ def _catch_up_text(lag: Sampled, at_s: float) -> str:
     return "" if left_s is None else "≈ " + age_text(math.ceil(left_s) * NS)
 
 
+def source_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
+    """Return the graphs for these series, without custom metrics and the variants of the latency."""
+    return [*range_graphs(keys), *standard_graphs(), *measured_graphs(keys)]
+
+
+def latency_variants(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
+    """Return a graph per kind of RPC and statistic, except for the two that are standard graphs."""
+    found = {(_rpc_of(key), key.stat) for key in keys if key.kind in ("peer", "rpc")} - {("", "p99"), ("", "p50")}
+    return [
+        GraphDefinition(
+            f"{LATENCY_VARIANT}{rpc}:{stat}",
+            f"{rpc or 'Latency'} {stat}",
+            LATENCIES,
+            partial(_latency_lines, stat, rpc=rpc),
+            caption="RPCs from the leader to each follower",
+            highest="slowest follower",
+            topic=Topic.LATENCY,
+            valid_s=math.inf if rpc else FRESH_S,
+        )
+        for rpc, stat in sorted(found)
+    ]
+
+
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     """Return the graphs that rules declare, as far as the members report their values."""
     known = {key.name for key in keys if key.kind == "measured"}
@@ -237,7 +264,6 @@ def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
             graph.title,
             _BY_UNIT[graph.unit],
             partial(_by_observer, "measured", graph.key),
-            status_absence,
             graph.explanation,
             high=graph.high,
         )
@@ -254,7 +280,6 @@ def range_graphs(keys: Iterable[SeriesKey]) -> list[GraphDefinition]:
             "Latency" if number == 0 and is_heartbeat(rpc) else f"Latency of {rpc}",
             LATENCIES,
             partial(_range_lines, rpc),
-            latency_absence,
             f"Average, minimum and maximum of {rpc}. The gateway does not say which period they cover.",
             caption=f"{rpc}, as the gateway sends it",
             highest="average",
@@ -273,20 +298,26 @@ def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphD
     reports = (observer.report.metrics for observer in state.observers.values())
     metrics = {name: metric for report in reports if report for name, metric in report.value.metrics.items()}
     return [
-        _metric(kind, name, one_line(metrics[name].help) if name in metrics else "")
+        _metric(kind, name, metrics.get(name))
         for kind, name in dict.fromkeys((key.kind, key.name) for key in _keys(keys, "counter", "gauge"))
     ]
 
 
-def _metric(kind: SeriesKind, name: str, help_text: str) -> GraphDefinition:
+def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefinition:
+    help_text = "" if metric is None else one_line(metric.help)
     # The kind is part of the key, so that it is the same in every cluster.
     key, lines = f"{METRIC}{kind}:{name}", partial(_by_observer, kind, name)
     quantity, explanation, caption = COUNTS, help_text, help_text
-    if kind == "counter":
-        how = "Shown as its increase per second. For a histogram, gateways send only the number of observations."
+    if metric is not None and metric.type in ("histogram", "summary"):
+        # Under its own name, the rate of a histogram of durations would read like a duration.
+        name, quantity = f"Count of {name}", RATES
+        caption = "Observations per second. The gateway does not send their values"
+        explanation = f"{help_text}\n{caption}.".strip()
+    elif kind == "counter":
+        how = "Shown as its increase per second."
         quantity, explanation = RATES, f"{help_text}\n{how}".strip()
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
-    return GraphDefinition(key, name, quantity, lines, metric_absence, explanation, caption, topic=Topic.CUSTOM_METRICS)
+    return GraphDefinition(key, name, quantity, lines, explanation, caption, topic=Topic.CUSTOM_METRICS)
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:
@@ -296,3 +327,9 @@ def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state
 def _keys(keys: Iterable[SeriesKey], *kinds: SeriesKind) -> list[SeriesKey]:
     """Return the keys of these kinds in order: first the whole cluster, then single gateways."""
     return sorted((key for key in keys if key.kind in kinds), key=lambda key: (key.observer, key))
+
+
+def node_name_of(name: str, state: ClusterState) -> str:
+    """Return the node of this gateway; the name of the gateway if the node is unknown."""
+    observer = state.observers.get(name)
+    return name if observer is None or observer.node is None else observer.node
