@@ -14,7 +14,6 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import ShortNames, short_names
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.recordings.replay import Replay
@@ -54,17 +53,8 @@ class Moment:
 
     @cached_property
     def members(self) -> list[MemberHealth]:
-        """The members: first those with a problem, then the leader, then the others."""
-        found = [self.health.members.get(name) or MemberHealth(name) for name in self.state.nodes]
-        return sorted(
-            found,
-            key=lambda member: (
-                not member.is_lost,
-                not self.has_problem(member),
-                member.role is not Role.LEADER,
-                member.id,
-            ),
-        )
+        """The members in the order of their names."""
+        return [self.health.members.get(name) or MemberHealth(name) for name in sorted(self.state.nodes)]
 
     @cached_property
     def names(self) -> ShortNames:

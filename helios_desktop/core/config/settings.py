@@ -199,6 +199,6 @@ class Settings(Struct, frozen=True, forbid_unknown_fields=True):
     window: Annotated[WindowSettings, setting_info("Window")] = WindowSettings()
     recording: Annotated[
         RecordingSettings,
-        setting_info("Recording", "While settings.toml has an error, no recorded data is deleted."),
+        setting_info("Recording", "Old data is deleted only while settings.toml is valid."),
     ] = RecordingSettings()
     alerts: Annotated[AlertSettings, setting_info("Alerts")] = AlertSettings()

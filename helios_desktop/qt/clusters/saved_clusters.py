@@ -5,8 +5,9 @@ from typing import Final
 
 import msgspec
 from msgspec import Struct
-from PySide6.QtCore import QPointF, QRectF, QSettings, Qt, Signal
-from PySide6.QtGui import QKeyEvent, QPainter, QPaintEvent, QResizeEvent
+from PySide6.QtCore import QSettings, Qt, Signal
+from PySide6.QtGui import QKeyEvent, QResizeEvent
+from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -18,33 +19,19 @@ from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.state_at import state_at
 from helios_desktop.core.system.files import size_of
-from helios_desktop.qt.style.icons import draw_symbol
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT
-from helios_desktop.qt.style.style_sheet import BODY, GAP
+from helios_desktop.qt.style.measures import OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.flat_button import FlatButton, RowButton
-from helios_desktop.qt.widgets.labels import plain_tip
+from helios_desktop.qt.widgets.labels import Badge, Symbol, Text, plain_tip
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
-    draw_background,
-    draw_environment,
-    draw_focus,
-    draw_text,
-    draw_text_before,
-    enlarge,
-    measure_text,
-    scale_of,
+    environment_colours,
+    is_production,
 )
 from helios_desktop.qt.wording.connection_text import gateways_text
 
-_CLUSTER_PX: Final = 62
-_RECORDING_PX: Final = 26
-_STATE_AT: Final = 0.354
-"""Starts of the columns, as shares of the width."""
-_OPENED_AT: Final = 0.575
-_BUTTON_PX: Final = 30
-_CONNECT_PX: Final = 80
 _RECENT: Final = "recordings/recent"
 _MAX_RECENT: Final = 8
 _SYMBOLS: Final = {Health.HEALTHY: "dot_outline", Health.UNKNOWN: "question"}
@@ -142,7 +129,7 @@ class SavedClusterRow(RowButton):
     """The user pressed Delete."""
 
     def __init__(self, view: ViewContext, saved_cluster: SavedCluster, *, is_first: bool, needs_login: bool) -> None:
-        super().__init__(_CLUSTER_PX)
+        super().__init__()
         self._view = view
         self.saved_cluster = saved_cluster
         self._is_first = is_first
@@ -150,7 +137,6 @@ class SavedClusterRow(RowButton):
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         self.manage = FlatButton("Manage", opens=True)
         """Opens the same menu as a right click."""
-        self.manage.setParent(self)
         self.manage.setAccessibleName(f"Manage {saved_cluster.name or gateways_text(saved_cluster)}")
         self.manage.clicked.connect(lambda: self.customContextMenuRequested.emit(self.manage.geometry().bottomLeft()))
         place, count = gateways_text(saved_cluster), len(saved_cluster.addresses)
@@ -161,6 +147,20 @@ class SavedClusterRow(RowButton):
         self._state = self._opened = ("", "")
         if needs_login:
             self._symbol, self._state = "question", ("Open in the last session", "Password not saved")
+        self._mark, self._name, self._badge = Symbol(), Text(SEMIBOLD), Badge()
+        self._texts = address, state, age, last, length = Text(), Text(), Text(), Text(), Text()
+        self._button = FlatButton("Sign in" if needs_login else "Connect")
+        self._button.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self._button.clicked.connect(self.click)
+        row = hbox(margins=(OUTDENT, 10, OUTDENT, 10))
+        row.addLayout(vbox(hbox(self._name, self._badge, None), address, gap=4), 3)
+        row.addLayout(hbox(self._mark, vbox(state, age)), 2)
+        row.addLayout(vbox(last, length), 2)
+        row.addLayout(hbox(self.manage, self._button))
+        self.setLayout(row)
+        view.appearance_changed.connect(self._update)
+        if isinstance(app := QApplication.instance(), QApplication):
+            app.focusChanged.connect(self._update)
         self._update()
 
     def show_history(self, history: ClusterHistory | None, now_ns: int) -> None:
@@ -180,11 +180,23 @@ class SavedClusterRow(RowButton):
         self._update()
 
     def _update(self) -> None:
-        """Set the whole row as the text for screen readers, and repaint it."""
+        """Fill the labels, and set the whole row as the text for screen readers."""
         saved_cluster = self.saved_cluster
         words = (saved_cluster.name, saved_cluster.environment, self._place, *self._state, *self._opened)
         self.setAccessibleName(", ".join(word for word in words if word))
-        self.update()
+        theme, measures, is_selected = self._view.theme, measures_for(self.window().width()), self.is_selected
+        quiet, word = theme.text_secondary, saved_cluster.environment
+        self.set_fill(theme.surface if is_selected else None)
+        self._name.display(saved_cluster.name or gateways_text(saved_cluster), theme.text, measures.title)
+        if saved_cluster.colour:
+            self._badge.show_text(word, *environment_colours(theme, word, saved_cluster.colour))
+        else:
+            self._badge.show_text(word, theme.mark if is_production(word) else None, theme.text)
+        self._mark.display(self._symbol, quiet)
+        for label, line in zip(self._texts, words[2:], strict=True):
+            label.display(line, quiet, measures.body)
+        ink, fill = (theme.background, theme.text) if is_selected else (quiet, theme.surface)
+        self._button.set_colours(ink, theme.text_tertiary, theme.accent, fill)
 
     @property
     def is_selected(self) -> bool:
@@ -202,52 +214,16 @@ class SavedClusterRow(RowButton):
         else:
             super().keyPressEvent(event)
 
-    def resizeEvent(self, event: QResizeEvent) -> None:
-        """Keep `manage` before the button that connects."""
-        super().resizeEvent(event)
-        self.manage.set_font_size(round(BODY * scale_of(self)))
-        size, right = self.manage.sizeHint(), self.width() - MARGIN - round((_CONNECT_PX + GAP) * scale_of(self))
-        self.manage.setGeometry(right - size.width(), (self.height() - size.height()) // 2, size.width(), size.height())
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the name, the last state and the button."""
-        painter, theme, saved_cluster = QPainter(self), self._view.theme, self.saved_cluster
-        is_selected = self.is_selected
-        if is_selected or self.underMouse():
-            fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)
-            draw_background(painter, fills, theme.surface, 8)
-        width, height = enlarge(painter, self, MARGIN)
-        quiet = theme.text_secondary if is_selected else theme.text_tertiary
-        state_at, opened_at = width * _STATE_AT, width * _OPENED_AT
-        room = state_at - 2 * MARGIN - 80
-        name = saved_cluster.name or gateways_text(saved_cluster)
-        right = draw_text(painter, QPointF(MARGIN, 21), name, theme.text, 17, SEMIBOLD, room)
-        draw_environment(painter, QPointF(right + 8, 21), saved_cluster.environment, theme, saved_cluster.colour)
-        room = state_at - 2 * MARGIN
-        draw_text(painter, QPointF(MARGIN, 43), self._place, theme.text_secondary, width=room)
-        if self._symbol:
-            draw_symbol(painter, self._symbol, QPointF(state_at + 3, 21), theme.text_secondary)
-        button = "Sign in" if self.needs_login else "Connect"
-        left = width - MARGIN - _CONNECT_PX
-        opened_px = max(0.0, left - self.manage.width() - 2 * GAP - opened_at)
-        for number, (y, colour) in enumerate(((21, theme.text_secondary), (43, quiet))):
-            room = opened_at - state_at - 40
-            draw_text(painter, QPointF(state_at + 19, y), self._state[number], colour, width=room)
-            draw_text(painter, QPointF(opened_at, y), self._opened[number], colour, width=opened_px)
-        if is_selected:
-            fills = QRectF(left, (height - _BUTTON_PX) / 2, _CONNECT_PX, _BUTTON_PX)
-            draw_background(painter, fills, theme.text if self.isEnabled() else theme.mark)
-        ink = theme.background if is_selected else theme.text_secondary
-        inset = (_CONNECT_PX - measure_text(button, weight=MEDIUM)) / 2
-        draw_text(painter, QPointF(left + inset, height / 2), button, ink, weight=MEDIUM)
-        draw_focus(painter, self, theme, 8)
+    def resizeEvent(self, _event: QResizeEvent) -> None:
+        """Follow the font size of the window."""
+        self._update()
 
 
 class RecordingRow(RowButton):
     """A recording that was opened or saved recently."""
 
     def __init__(self, view: ViewContext, recording: RecentRecording, now_ns: int) -> None:
-        super().__init__(_RECORDING_PX)
+        super().__init__()
         self._view = view
         self.recording = recording
         self._used = day_text(recording.used_ns, now_ns, view.times)
@@ -257,23 +233,18 @@ class RecordingRow(RowButton):
         self._about = ", ".join(filter(None, ("" if is_own else recording.cluster, _period(recording, view.times))))
         self.setAccessibleName(f"{self._name}, {self._about}")
         self.setToolTip(plain_tip(str(recording.path)))
+        self._mark, self._texts = Symbol(), (Text(), Text(MEDIUM), Text(), Text())
+        used, name, about, size = self._texts
+        used.setFixedWidth(scaled(112))
+        self.setLayout(hbox(used, self._mark, name, about, size, margins=(OUTDENT, 5, OUTDENT, 5), grows=about))
+        view.appearance_changed.connect(self._update)
+        self._update()
 
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw when the recording was used, its name, and what is in it."""
-        painter, theme = QPainter(self), self._view.theme
-        if self.underMouse() or self.hasFocus():
-            fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)
-            draw_background(painter, fills, theme.surface)
-        width, height = enlarge(painter, self, MARGIN)
-        middle = height / 2
-        draw_text(painter, QPointF(MARGIN, middle), self._used, theme.text_secondary)
-        draw_symbol(painter, "document", QPointF(152, middle), theme.text_secondary)
-        right = draw_text(painter, QPointF(168, middle), self._name, theme.text, weight=MEDIUM)
-        size = size_text(self.recording.size_bytes)
-        left = draw_text_before(painter, QPointF(width - MARGIN, middle), size, theme.text_secondary)
-        at = QPointF(right + 7, middle)
-        draw_text(painter, at, self._about, theme.text_secondary, width=max(0.0, left - right - 20))
-        draw_focus(painter, self, theme)
+    def _update(self) -> None:
+        theme, lines = self._view.theme, (self._used, self._name, self._about, size_text(self.recording.size_bytes))
+        self._mark.display("document", theme.text_secondary)
+        for label, line in zip(self._texts, lines, strict=True):
+            label.display(line, theme.text if label.weight is MEDIUM else theme.text_secondary)
 
 
 def day_text(at_ns: int, now_ns: int, times: TimeStyle) -> str:

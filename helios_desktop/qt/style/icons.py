@@ -71,7 +71,8 @@ LEVEL_SYMBOLS: Final = {
 
 
 @lru_cache(maxsize=512)
-def _pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixmap:
+def symbol_pixmap(name: str, colour: str, size_px: float, ratio: float) -> QPixmap:
+    """Return a symbol in the colour `#rrggbb`. Raises `KeyError` if there is none of this name."""
     drawing = f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">{SHAPES[name]}</svg>'
     renderer = QSvgRenderer(QByteArray(drawing.replace("currentColor", colour).encode()))
     pixmap = QPixmap(round(size_px * ratio), round(size_px * ratio))
@@ -87,12 +88,12 @@ def draw_symbol(painter: QPainter, name: str, centre: QPointF, colour: QColor, s
     """Draw a symbol around this point. Raises `KeyError` if there is none of this name."""
     ratio = painter.device().devicePixelRatioF()
     left, top = (round((coordinate - size_px / 2) * ratio) / ratio for coordinate in (centre.x(), centre.y()))
-    painter.drawPixmap(QPointF(left, top), _pixmap(name, colour.name(), size_px, ratio))
+    painter.drawPixmap(QPointF(left, top), symbol_pixmap(name, colour.name(), size_px, ratio))
 
 
 def line_icon(name: str, colour: QColor) -> QIcon:
     """Return a symbol as an icon for buttons and menus. Raises `KeyError` if there is none of this name."""
     icon = QIcon()
     for ratio in _RATIOS:
-        icon.addPixmap(_pixmap(name, colour.name(), ICON_PX, ratio))
+        icon.addPixmap(symbol_pixmap(name, colour.name(), ICON_PX, ratio))
     return icon

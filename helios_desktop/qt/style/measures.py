@@ -1,6 +1,9 @@
 """Sizes in device-independent pixels, by the width of the window."""
 
+from functools import cache
 from typing import Final, NamedTuple
+
+from PySide6.QtGui import QFontDatabase, QFontInfo
 
 MARGIN: Final = 24
 """From the edge of the window to its text."""
@@ -15,7 +18,7 @@ HISTORY: Final = 54
 class Measures(NamedTuple):
     """Font sizes, heights and widths.
 
-    axis, body, title, headline: font sizes
+    axis, body, title, headline: font sizes, which `ui_font` scales; the others are already scaled
     header:    the area in the colour of the cluster's health, including the top bar
     node:      a tile in a single row of them
     gutter:    left of graphs, lanes and the list, for names, values and times
@@ -44,4 +47,22 @@ _WIDE: Final = Measures(13, 15, 20, 52, 46, 178, 102, 32, 30, 34, 168, 520, 130)
 
 def measures_for(width: int) -> Measures:
     """Return the sizes for a window of this width."""
-    return _SMALL if width < 1_920 else _LARGE if width < WIDE_PX else _WIDE
+    return _scaled_measures(_SMALL if width < 1_920 else _LARGE if width < WIDE_PX else _WIDE, text_scale())
+
+
+@cache
+def _scaled_measures(measures: Measures, scale: float) -> Measures:
+    fonts = Measures._fields.index("top_bar")
+    return Measures(*measures[:fonts], *(round(px * scale) for px in measures[fonts:]))
+
+
+@cache
+def text_scale() -> float:
+    """Return how much larger the system's font is than our body text, from 1 to 2. It needs the QApplication."""
+    system_px = QFontInfo(QFontDatabase.systemFont(QFontDatabase.SystemFont.GeneralFont)).pixelSize()
+    return min(max(system_px / _SMALL.body, 1.0), 2.0)
+
+
+def scaled(px: float) -> int:
+    """Return a size that grows with the system's font."""
+    return round(px * text_scale())

@@ -8,6 +8,8 @@ from typing import Final
 
 from PySide6.QtGui import QColor
 
+from helios_desktop.qt.style.measures import scaled
+
 SPACE: Final = 4
 """The unit of all distances, in device-independent pixels."""
 GAP: Final = 2 * SPACE
@@ -134,6 +136,7 @@ QLabel[kind="dim"] { color: ${text_secondary}; }
 QLabel[kind="faint"] { color: ${text_tertiary}; }
 QLabel[kind="problem"] { color: ${critical_text}; }
 QFrame[kind="dialog"] { background: ${dialog}; border: 1px solid ${mark}; border-radius: ${gap}px; }
+QDialog > QFrame[kind="dialog"] { border-radius: 0; }
 QFrame[kind="footer"] { background: transparent; border: none; border-top: 1px solid ${hairline}; }
 QFrame[kind="header"] { background: transparent; border: none; border-bottom: 1px solid ${hairline}; }
 QLineEdit[kind="bare"], QLineEdit[kind="bare"]:focus {
@@ -172,5 +175,5 @@ def style_sheet(name: str, **colours: QColor) -> str:
         role: colour.name(QColor.NameFormat.HexRgb if colour.alpha() == 255 else QColor.NameFormat.HexArgb)
         for role, colour in colours.items()
     }
-    sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": TITLE}
+    sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": scaled(TITLE)}
     return _SHEET.substitute(names, name=name, **sizes)

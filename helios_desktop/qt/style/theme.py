@@ -15,6 +15,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.report import Role
+from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import BODY, MONO, style_sheet
 
 UI_FAMILY: Final = "Inter"
@@ -108,7 +109,7 @@ class Theme:
         """The monospaced font, for text that is aligned in columns."""
         font = QFont([MONO_FAMILY, UI_FAMILY])
         font.setStyleHint(QFont.StyleHint.Monospace)
-        font.setPixelSize(MONO)
+        font.setPixelSize(scaled(MONO))
         # Ligatures would draw "->" and "!=" of raw JSON as other characters.
         font.setFeature(QFont.Tag("calt"), 0)
         return font
@@ -241,8 +242,11 @@ def text_colour_on(background: QColor) -> QColor:
 
 
 def ui_font(px: int = BODY, weight: QFont.Weight = QFont.Weight.Normal) -> QFont:
-    """Return the proportional font with tabular digits, so that changing numbers do not jitter."""
-    return QFont(_shared_font(px, weight))
+    """Return the proportional font with tabular digits, so that changing numbers do not jitter.
+
+    px: its size unless the system has a larger font
+    """
+    return QFont(_shared_font(scaled(px), weight))
 
 
 @cache
@@ -332,6 +336,7 @@ def palette(theme: Theme) -> QPalette:
 
 def page_style(theme: Theme, px: int, gap_px: int) -> str:
     """Return the style sheet of a page of rich text whose letters have this size, with a gap above each heading."""
+    px = scaled(px)
     height = px + 5
     text, quiet, faint = theme.text.name(), theme.text_secondary.name(), theme.text_tertiary.name()
     return f"""

@@ -138,7 +138,6 @@ class FramedDialog(QDialog):
         self.header, self.body, self.footer = QHBoxLayout(), QVBoxLayout(), QHBoxLayout()
         self.title = make_label(title, font=ui_font(TITLE, QFont.Weight.DemiBold))
         self.setWindowTitle(title)
-        self.setAttribute(Qt.WidgetAttribute.WA_TranslucentBackground)
         self._was_moved = False
         self._build_frame()
 

@@ -1,21 +1,21 @@
 """Buttons without a frame: one with a symbol and text, and a whole row that can be pressed."""
 
-from math import ceil
 from typing import Final
 
-from PySide6.QtCore import QEvent, QPointF, QRectF, QSize, Qt
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QKeyEvent, QPainter, QPaintEvent, QPen
-from PySide6.QtWidgets import QAbstractButton, QSizePolicy
+from PySide6.QtCore import QEvent, QRectF, QSize, Qt
+from PySide6.QtGui import QColor, QFont, QKeyEvent, QPainter, QPaintEvent
+from PySide6.QtWidgets import QAbstractButton, QLayout, QSizePolicy
 
-from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
-from helios_desktop.qt.style.style_sheet import BODY, RADIUS
-from helios_desktop.qt.style.theme import theme_of, ui_font
-from helios_desktop.qt.widgets.painting import draw_background, scale_of
+from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.style_sheet import BODY
+from helios_desktop.qt.style.theme import theme_of
+from helios_desktop.qt.widgets.boxes import hbox
+from helios_desktop.qt.widgets.labels import Symbol, Text
+from helios_desktop.qt.widgets.painting import draw_background, draw_focus
 
 PADDING: Final = 8
 _FILLED_PADDING: Final = 14
 _SYMBOL_GAP: Final = 7
-_FOCUS_PX: Final = 2
 _HOVER_ALPHA: Final = 0.12
 _ENTER: Final = (Qt.Key.Key_Return, Qt.Key.Key_Enter)
 
@@ -30,13 +30,15 @@ class FlatButton(QAbstractButton):
 
     def __init__(self, text: str = "", symbol: str = "", quiet: str = "", *, opens: bool = False) -> None:
         super().__init__()
-        self._symbol, self._quiet, self._opens = symbol, quiet, opens
-        self._end_symbol = "chevron_down"
-        self._px, self._weight = BODY, QFont.Weight.Normal
-        self._colour = self._quiet_colour = self._focus = QColor()
+        self._symbol, self._quiet, self._end_symbol = symbol, quiet, "chevron_down" if opens else ""
+        self._px = BODY
+        self._colours: tuple[QColor, QColor, QColor] | None = None
         self._fill: QColor | None = None
-        self._follows_theme = False
         self._least_px: int | None = None
+        self._labels = Symbol(), Text(), Text(), Symbol()
+        self._row = hbox(hbox(*self._labels[:-1], gap=_SYMBOL_GAP), None, self._labels[-1], gap=3)
+        self._row.setSizeConstraint(QLayout.SizeConstraint.SetNoConstraint)
+        self.setLayout(self._row)
         self.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_Hover)
@@ -49,46 +51,52 @@ class FlatButton(QAbstractButton):
 
     def set_font_size(self, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
         """Set the font size in pixels, and the weight."""
-        if (px, weight) != (self._px, self._weight):
-            self._px, self._weight = px, weight
-            self.updateGeometry()
-            self.update()
+        self._px, self._labels[1].weight = px, weight
+        self._display()
 
     def set_colours(self, colour: QColor, quiet: QColor, focus: QColor, fill: QColor | None = None) -> None:
         """Set the colours of both texts, the focus ring and the background. Without `fill`, it is transparent."""
-        if (colour, quiet, focus, fill) != (self._colour, self._quiet_colour, self._focus, self._fill):
-            has_other_width = (fill is None) is not (self._fill is None)
-            self._colour, self._quiet_colour, self._focus, self._fill = colour, quiet, focus, fill
-            if has_other_width:
-                self.updateGeometry()
+        if ((colour, quiet, focus), fill) != (self._colours, self._fill):
+            self._colours, self._fill = (colour, quiet, focus), fill
+            self._display()
             self.update()
 
     def set_end_symbol(self, name: str) -> None:
-        """Draw this symbol after the text of a button with a menu, instead of an arrow."""
+        """Show this symbol after the text, "" for none."""
         if name != self._end_symbol:
             self._end_symbol = name
-            self.update()
+            self._display()
 
     def show_parts(self, text: str, symbol: str, quiet: str = "") -> None:
         """Set the text, the symbol and the second text."""
         if (text, symbol, quiet) != (self.text(), self._symbol, self._quiet):
             self._symbol, self._quiet = symbol, quiet
             self.setText(text)
-            self.updateGeometry()
-            self.update()
 
-    def _parts(self) -> tuple[float, float, float]:
-        """The widths of the symbol, the text and the quiet text, each with the gap after it."""
-        metrics = QFontMetricsF(ui_font(self._px, self._weight))
-        symbol = ICON_PX + (_SYMBOL_GAP if self.text() else 0) if self._symbol else 0.0
-        text = metrics.horizontalAdvance(self.text())
-        quiet = QFontMetricsF(ui_font(self._px)).horizontalAdvance(self._quiet) + _SYMBOL_GAP if self._quiet else 0.0
-        return symbol, text, quiet
+    def setText(self, text: str) -> None:
+        """Set the first text."""
+        super().setText(text)
+        self._display()
+
+    def _inks(self) -> tuple[QColor, QColor, QColor]:
+        theme = theme_of(self)
+        return self._colours or (theme.text_secondary, theme.text_tertiary, theme.accent)
+
+    def _display(self) -> None:
+        (colour, quiet, _focus), (symbol, first, second, end) = self._inks(), self._labels
+        colour = colour if self.isEnabled() else quiet
+        symbol.display(self._symbol, colour)
+        end.display(self._end_symbol, colour)
+        for label, line, ink in ((first, self.text(), colour), (second, self._quiet, quiet)):
+            label.setVisible(bool(line))
+            if line:
+                label.display(line, ink, self._px)
+        padding = PADDING if self._fill is None else _FILLED_PADDING
+        self._row.setContentsMargins(padding, 0, 5 if self._end_symbol else padding, 0)
 
     def sizeHint(self) -> QSize:
         """Return the width of all parts."""
-        padding = PADDING if self._fill is None else _FILLED_PADDING
-        return QSize(ceil(sum(self._parts()) + (ICON_PX if self._opens else 0)) + 2 * padding, 30)
+        return QSize(self._row.sizeHint().width(), scaled(30))
 
     def minimumSizeHint(self) -> QSize:
         """Return the same size, unless it may shrink."""
@@ -96,65 +104,46 @@ class FlatButton(QAbstractButton):
         return size if self._least_px is None else size.boundedTo(QSize(self._least_px, size.height()))
 
     def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the background, the symbol and both texts."""
-        painter = QPainter(self)
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        if not self._focus.isValid():
-            theme = theme_of(self)
-            self._colour, self._quiet_colour, self._focus = theme.text_secondary, theme.text_tertiary, theme.accent
-            self._follows_theme = True
-        fill = self._fill
-        if fill is not None:
-            draw_background(painter, QRectF(self.rect()), fill)
-        symbol, text, _quiet = self._parts()
-        left = float(PADDING if fill is None else _FILLED_PADDING)
-        middle = self.height() / 2
-        colour = self._colour if self.isEnabled() else self._quiet_colour
+        """Draw the background and the focus ring."""
+        painter, (colour, _quiet, focus) = QPainter(self), self._inks()
+        if self._fill is not None:
+            draw_background(painter, QRectF(self.rect()), self._fill)
+        draw_focus(painter, self, theme_of(self), colour=focus)
         if self.isEnabled() and self.underMouse():
-            hover = QColor(colour)
-            hover.setAlphaF(_HOVER_ALPHA)
-            draw_background(painter, QRectF(self.rect()), hover)
-        if self._symbol:
-            draw_symbol(painter, self._symbol, QPointF(left + ICON_PX / 2, middle), colour)
-        painter.setFont(ui_font(self._px, self._weight))
-        painter.setPen(colour)
-        line = QRectF(left + symbol, 0, self.width(), self.height())
-        shown = self.text()
-        if self._least_px is not None and (lacking := self.sizeHint().width() - self.width()) > 0:
-            text -= lacking
-            shown = QFontMetricsF(painter.font()).elidedText(shown, Qt.TextElideMode.ElideRight, text)
-        painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, shown)
-        if self._quiet:
-            painter.setFont(ui_font(self._px))
-            painter.setPen(self._quiet_colour)
-            painter.drawText(line.translated(text + _SYMBOL_GAP, 0), Qt.AlignmentFlag.AlignVCenter, self._quiet)
-        if self._opens:
-            draw_symbol(painter, self._end_symbol, QPointF(self.width() - PADDING - ICON_PX / 2 + 3, middle), colour)
-        if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
-            painter.setPen(QPen(self._focus, _FOCUS_PX))
-            painter.setBrush(Qt.BrushStyle.NoBrush)
-            painter.drawRoundedRect(QRectF(self.rect()).adjusted(1, 1, -1, -1), RADIUS, RADIUS)
+            painter.setOpacity(_HOVER_ALPHA)
+            draw_background(painter, QRectF(self.rect()), colour)
 
     def changeEvent(self, event: QEvent) -> None:
-        """Take the colours of another theme, unless it was given its own."""
-        if event.type() is QEvent.Type.PaletteChange and self._follows_theme:
-            self._focus = QColor()
+        """Follow the theme, and look disabled."""
+        if event.type() in {QEvent.Type.PaletteChange, QEvent.Type.EnabledChange}:
+            self._display()
         super().changeEvent(event)
 
 
 class RowButton(QAbstractButton):
-    """A row that can be pressed, also with Enter. `height` is for a small window, and grows with the font size."""
+    """An area with a layout of labels that can be pressed, also with Enter."""
 
-    def __init__(self, height: int) -> None:
+    def __init__(self) -> None:
         super().__init__()
-        self._height = height
+        self._fill: QColor | None = None
         self.setAttribute(Qt.WidgetAttribute.WA_Hover)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
-        self.setSizePolicy(QSizePolicy.Policy.Expanding, QSizePolicy.Policy.Fixed)
+        self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
 
-    def sizeHint(self) -> QSize:
-        """Return the height of all lines."""
-        return QSize(320, round(self._height * scale_of(self)))
+    def set_fill(self, fill: QColor | None) -> None:
+        """Set the background. With None, it has one only under the pointer."""
+        if fill != self._fill:
+            self._fill = fill
+            self.update()
+
+    def paintEvent(self, _event: QPaintEvent) -> None:
+        """Draw the background, a line if it is checked, and the focus ring."""
+        painter, theme = QPainter(self), theme_of(self)
+        if self._fill or self.underMouse():
+            draw_background(painter, QRectF(self.rect()), self._fill or theme.surface, 8)
+        if self.isChecked():
+            painter.fillRect(self.rect().adjusted(16, self.height() - 3, -16, 0), theme.text)
+        draw_focus(painter, self, theme, 8)
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Enter presses the button, as Space does."""
@@ -162,16 +151,3 @@ class RowButton(QAbstractButton):
             self.click()
         else:
             super().keyPressEvent(event)
-
-    def focusInEvent(self, event: object) -> None:
-        """Show which row is selected."""
-        self._repaint_all()
-
-    def focusOutEvent(self, event: object) -> None:
-        """Show which row is selected."""
-        self._repaint_all()
-
-    def _repaint_all(self) -> None:
-        parent = self.parentWidget()
-        if parent is not None:
-            parent.update()

@@ -3,8 +3,13 @@
 import html
 
 from PySide6.QtCore import QSize, Qt
-from PySide6.QtGui import QColor, QFont, QPainter, QPaintEvent, QPalette, QResizeEvent
+from PySide6.QtGui import QColor, QFont, QPainter, QPaintEvent, QResizeEvent
 from PySide6.QtWidgets import QFrame, QLabel, QSizePolicy, QWidget
+
+from helios_desktop.qt.style.icons import ICON_PX, symbol_pixmap
+from helios_desktop.qt.style.measures import scaled
+from helios_desktop.qt.style.style_sheet import BODY, SMALL
+from helios_desktop.qt.style.theme import ui_font
 
 
 def make_label(text: str = "", *, kind: str = "", font: QFont | None = None) -> QLabel:
@@ -39,7 +44,10 @@ class ElidedLabel(QLabel):
 
     def sizeHint(self) -> QSize:
         """Return the height of its own font, even if a name needs another one for its script."""
-        return QSize(super().sizeHint().width(), self.fontMetrics().height())
+        return QSize(
+            max(super().sizeHint().width(), self.fontMetrics().horizontalAdvance(self.text())),
+            self.fontMetrics().height(),
+        )
 
     def show_line(self, line: str) -> None:
         """Show this line."""
@@ -63,6 +71,67 @@ class ElidedLabel(QLabel):
         self.style().drawItemText(
             QPainter(self), room, self.alignment(), self.palette(), self.isEnabled(), text, self.foregroundRole()
         )
+
+
+class Text(ElidedLabel):
+    """A line in a colour of its own. It asks for its whole width, but can do with less."""
+
+    def __init__(self, weight: QFont.Weight = QFont.Weight.Normal) -> None:
+        super().__init__("")
+        self.weight = weight
+        self.setSizePolicy(QSizePolicy.Policy.Preferred, QSizePolicy.Policy.Preferred)
+
+    def display(self, line: str, colour: QColor, px: int = BODY) -> None:
+        """Show this line in this colour and font size."""
+        tint(self, colour)
+        show_font(self, px, self.weight)
+        self.show_line(line)
+
+    def minimumSizeHint(self) -> QSize:
+        """Return no width, so that a long text never widens the window."""
+        return QSize(0, self.fontMetrics().height())
+
+
+class Symbol(QLabel):
+    """One of the symbols of `icons`."""
+
+    _shown: tuple[str, str, int, float] | None = None
+
+    def display(self, name: str, colour: QColor, px: float = ICON_PX) -> None:
+        """Show this symbol; "" hides it. The label must have a parent."""
+        shown = name, colour.name(), scaled(px), self.devicePixelRatioF()
+        if shown != self._shown:
+            self._shown = shown
+            self.setFixedWidth(scaled(px))
+            self.setVisible(bool(name))
+            if name:
+                self.setPixmap(symbol_pixmap(*shown))
+
+
+class Badge(QLabel):
+    """A word such as PROD or DEMO."""
+
+    def __init__(self) -> None:
+        super().__init__(textFormat=Qt.TextFormat.PlainText, indent=0)
+        self.setFont(ui_font(SMALL, QFont.Weight.DemiBold))
+        self.setSizePolicy(QSizePolicy.Policy.Fixed, QSizePolicy.Policy.Fixed)
+
+    def show_text(self, text: str, fill: QColor | None, ink: QColor) -> None:
+        """Show this word, with an outline if it has no fill; "" hides it."""
+        sheet = (
+            f"Badge {{ color: {ink.name()}; background: {fill.name() if fill else 'transparent'}; "
+            f"border: 1px solid {(fill or ink).name()}; border-radius: 3px; padding: 1px 5px; }}"
+        )
+        if sheet != self.styleSheet():
+            self.setStyleSheet(sheet)
+        show_text(self, text)
+        self.setVisible(bool(text))
+
+
+def show_font(label: QWidget, px: int, weight: QFont.Weight = QFont.Weight.Normal) -> None:
+    """Set the font if it changed."""
+    if (label.font().pixelSize(), label.font().weight()) != (scaled(px), weight):
+        label.setFont(ui_font(px, weight))
 
 
 def make_note(text: str = "", *, kind: str = "dim") -> QLabel:
@@ -133,11 +202,11 @@ def _show_whole_line(widget: QWidget, before: str, line: str) -> str:
 
 
 def tint(label: QWidget, colour: QColor) -> None:
-    """Set the text colour if it changed. Only for labels without a `kind` that has a colour."""
-    palette = label.palette()
-    if palette.color(QPalette.ColorRole.WindowText) != colour:
-        palette.setColor(QPalette.ColorRole.WindowText, colour)
-        label.setPalette(palette)
+    """Set the text colour if it changed."""
+    # A palette would be reset with the style sheet of the window. The dot keeps the colour from the tool tip.
+    sheet = f".{type(label).__name__} {{ color: {colour.name()}; }}"
+    if sheet != label.styleSheet():
+        label.setStyleSheet(sheet)
 
 
 def plain_tip(text: str) -> str:

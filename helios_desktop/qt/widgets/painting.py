@@ -42,8 +42,6 @@ def draw_text(
     Without a painter it only measures.
     """
     font = ui_font(px, weight)
-    if px >= 28:
-        font.setLetterSpacing(QFont.SpacingType.AbsoluteSpacing, -0.015 * px)
     metrics = QFontMetricsF(font)
     shown = text if width >= _ANY_WIDTH else metrics.elidedText(text, Qt.TextElideMode.ElideRight, width)
     if painter is not None:
@@ -150,13 +148,15 @@ def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: flo
     painter.restore()
 
 
-def draw_focus(painter: QPainter, widget: QWidget, theme: Theme, radius: float = RADIUS) -> None:
+def draw_focus(
+    painter: QPainter, widget: QWidget, theme: Theme, radius: float = RADIUS, colour: QColor | None = None
+) -> None:
     """Draw the focus ring inside a widget, if it has the focus and the user navigates by keyboard."""
     if widget.hasFocus() and widget.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
         painter.save()
         painter.resetTransform()
         painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        painter.setPen(QPen(theme.accent, 2))
+        painter.setPen(QPen(colour or theme.accent, 2))
         painter.setBrush(Qt.BrushStyle.NoBrush)
         painter.drawRoundedRect(QRectF(widget.rect()).adjusted(1, 1, -1, -1), radius, radius)
         painter.restore()

@@ -3,9 +3,9 @@
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
-from PySide6.QtCore import QPointF, QRectF, Qt, Signal
+from PySide6.QtCore import QRectF, Qt, Signal
 from PySide6.QtGui import QPainter, QPaintEvent, QPen, QResizeEvent
-from PySide6.QtWidgets import QAbstractButton, QWidget
+from PySide6.QtWidgets import QGridLayout, QWidget
 
 from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
@@ -15,7 +15,6 @@ from helios_desktop.core.model.formatting import (
     clock_style,
     rate_text,
     row_time_text,
-    split_unit,
 )
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.incident import Incident
@@ -24,30 +23,22 @@ from helios_desktop.core.monitor.cluster_source import ClusterSource, environmen
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
 from helios_desktop.qt.host import AppInterface
-from helios_desktop.qt.style.icons import draw_symbol
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
+from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
-from helios_desktop.qt.widgets.labels import make_label, show_tip
+from helios_desktop.qt.widgets.heading import Headline
+from helios_desktop.qt.widgets.labels import Badge, Symbol, Text, make_label, show_font, show_text, show_tip, tint
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
-    draw_background,
-    draw_focus,
     draw_graph,
-    draw_label,
-    draw_paragraph,
-    draw_text,
-    draw_text_before,
-    enlarge,
     fit_name,
     fitting_size,
     is_production,
-    measure_text,
     round_axis_top,
-    scale_of,
 )
-from helios_desktop.qt.window.header import Headline, headline_of
+from helios_desktop.qt.window.header import headline_of
 from helios_desktop.qt.window.layout import scroll_area
 from helios_desktop.qt.wording.connection_text import ProblemTracker, active_observers
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
@@ -58,15 +49,11 @@ _VALID_S: Final = 15.0
 """A rate is no longer current after three status messages are missing."""
 _INCIDENTS: Final = EventFilter(types=INCIDENT_TYPES)
 _MAX_INCIDENTS: Final = 30
-_INCIDENT_PX: Final = 26
 _SPAN_S: Final = 900.0
 _MIN_SPAN_S: Final = 120.0
 """A graph shows the last `_SPAN_S`, or less if there is less."""
-_MAX_NODES: Final = 5
 _MIN_WIDTH_PX: Final = 360
 _GAP: Final = 8
-_NODE_PX: Final = 26
-_NODES_AT: Final = 160
 _GRAPH_PX: Final = 62
 
 
@@ -111,6 +98,8 @@ class AllClusters(QWidget):
         self._heading = make_label("Incidents", kind="heading")
         self._content = QWidget()
         self._scroll = scroll_area(self._content)
+        self._grid, self._rows = QGridLayout(), vbox()
+        self._placed: tuple[list[ClusterCard], int] = [], 0
         self._build()
         view.appearance_changed.connect(self.refresh)
 
@@ -124,9 +113,8 @@ class AllClusters(QWidget):
             self.cards.pop(gone).deleteLater()
         for cluster in opened:
             if cluster not in self.cards:
-                card = self.cards[cluster] = ClusterCard(self._content, self._view, cluster)
+                card = self.cards[cluster] = ClusterCard(self._view, cluster)
                 card.clicked.connect(lambda _is_checked, chosen=cluster: self.chosen.emit(chosen))
-                card.show()
             self.cards[cluster].refresh()
         order = sorted(opened, key=lambda cluster: WORST_FIRST.index(self.cards[cluster].summary.level))
         self.cards = {cluster: self.cards[cluster] for cluster in order}
@@ -145,47 +133,31 @@ class AllClusters(QWidget):
             self._listed = listed
             for row in self.incidents:
                 row.deleteLater()
-            self.incidents = [IncidentButton(self._content, self._view, incident) for incident in listed]
+            self.incidents = [IncidentButton(self._view, incident) for incident in listed]
             for row, incident in zip(self.incidents, listed, strict=True):
                 row.clicked.connect(lambda _is_checked, chosen=incident: self.event_chosen.emit(*chosen[:2]))
-                row.show()
+                self._rows.addWidget(row)
             self._heading.setVisible(bool(listed))
         for row in self.incidents:
-            row.update()  # the duration of an active incident grows
+            row.refresh()  # the duration of an active incident grows
 
     def _place(self) -> None:
-        measures = measures_for(self.window().width())
-        for button, x in (
-            (self.cluster, MARGIN - PADDING),
-            (self.search, self.width() - MARGIN + PADDING - self.search.sizeHint().width()),
-        ):
-            size = button.sizeHint()
-            button.setGeometry(x, (measures.top_bar - size.height()) // 2, size.width(), size.height())
-        self._scroll.setGeometry(0, measures.top_bar, self.width(), self.height() - measures.top_bar)
         cards = list(self.cards.values())
-        if not cards:
-            return
-        room = self.width() - 2 * (MARGIN - OUTDENT) + _GAP
-        columns = max(1, min(max(len(cards), 2), room // _MIN_WIDTH_PX))
-        height = max(card.wanted_height for card in cards)
-        for number, card in enumerate(cards):
-            row, column = divmod(number, columns)
-            left = MARGIN - OUTDENT + column * room // columns
-            right = MARGIN - OUTDENT + (column + 1) * room // columns - _GAP
-            card.setGeometry(left, row * (height + _GAP), right - left, height)
-        top = -(-len(cards) // columns) * (height + _GAP) + 6
-        row_px = round(_INCIDENT_PX * scale_of(self))
-        self._heading.setGeometry(MARGIN, top, 200, row_px)
-        for incident in self.incidents:
-            top += row_px
-            incident.setGeometry(0, top, self.width(), row_px)
-        self._content.setMinimumHeight(top + row_px)
+        columns = max(1, min(max(len(cards), 2), (self.width() - _GAP) // scaled(_MIN_WIDTH_PX)))
+        if (cards, columns) != self._placed:
+            self._placed = cards, columns
+            for number, card in enumerate(cards):
+                self._grid.removeWidget(card)
+                self._grid.addWidget(card, *divmod(number, columns))
+            for column in range(max(columns, self._grid.columnCount())):
+                self._grid.setColumnStretch(column, column < columns)
 
     def _build(self) -> None:
-        for part in (self._scroll, self.cluster, self.search):
-            part.setParent(self)
+        bar = hbox(self.cluster, None, self.search, margins=(MARGIN - PADDING, 5, MARGIN - PADDING, 5))
+        self.setLayout(vbox(bar, self._scroll))
+        self._content.setLayout(vbox(self._grid, self._heading, self._rows, None, gap=_GAP, margins=(_GAP, 0, _GAP, 0)))
         self.cluster.set_font_size(13, SEMIBOLD)
-        self._heading.setParent(self._content)
+        self._heading.setContentsMargins(OUTDENT, _GAP, 0, 0)
         self._heading.hide()
         self.setAccessibleName("All clusters")
 
@@ -209,122 +181,101 @@ class ClusterIncident(NamedTuple):
 class IncidentButton(RowButton):
     """A row with the time, cluster, description and duration of an incident."""
 
-    def __init__(self, parent: QWidget, view: ViewContext, listed: ClusterIncident) -> None:
-        super().__init__(_INCIDENT_PX)
-        self._view = view
-        self._listed = listed
-        self.setText(listed.opened.names.shorten(listed.row.sentence))
+    def __init__(self, view: ViewContext, listed: ClusterIncident) -> None:
+        super().__init__()
+        self._view, self._listed = view, listed
+        self._symbol, self._texts = Symbol(), (Text(), Text(), Text(MEDIUM), Text())
+        when, cluster, sentence, duration = self._texts
+        when.setFixedWidth(scaled(112))
+        cluster.setFixedWidth(scaled(88))
+        margins = OUTDENT, 5, OUTDENT, 5
+        self.setLayout(hbox(when, self._symbol, cluster, sentence, duration, margins=margins, grows=sentence))
         show_tip(self, listed.row.sentence)
-        self.setAccessibleName(f"{listed.opened.shown_config.name}: {self.text()}")
-        self.setParent(parent)
+        self.setAccessibleName(f"{listed.opened.shown_config.name}: {listed.opened.names.shorten(listed.row.sentence)}")
 
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the incident in grey if it is over."""
-        painter, theme = QPainter(self), self._view.theme
-        opened, _number, incident = self._listed
-        if self.underMouse():
-            fills = QRectF(self.rect()).adjusted(MARGIN - OUTDENT, 0, OUTDENT - MARGIN, 0)
-            draw_background(painter, fills, theme.surface)
-        width, height = enlarge(painter, self, MARGIN)
-        middle = height / 2
+    def refresh(self) -> None:
+        """Show the incident, in grey if it is over."""
+        theme, row, (opened, _number, incident) = self._view.theme, self._listed.row, self._listed
         now_ns = incident.since_ns if opened.monitor is None else opened.monitor.now_ns()
-        row = self._listed.row
         when = row_time_text(incident.since_ns, now_ns, clock_style(self._view.times))
-        draw_text(painter, QPointF(MARGIN, middle), when, theme.text_secondary)
-        symbol = incident_symbol(incident)
-        colour = lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary
-        draw_symbol(painter, symbol, QPointF(152, middle), colour)
-        draw_text(painter, QPointF(168, middle), opened.shown_config.name, theme.text_secondary, width=88)
-        right = draw_text_before(painter, QPointF(width - MARGIN, middle), row.duration, theme.text_secondary)
-        draw_text(painter, QPointF(264, middle), self.text(), theme.text, weight=MEDIUM, width=right - 280)
-        draw_focus(painter, self, theme)
+        symbol, px = incident_symbol(incident), measures_for(self.window().width()).body
+        self._symbol.display(symbol, lasting_colour(symbol, theme) if row.is_open else theme.text_tertiary)
+        lines = when, opened.shown_config.name, opened.names.shorten(row.sentence), row.duration
+        for label, line in zip(self._texts, lines, strict=True):
+            label.display(line, theme.text if label.weight is MEDIUM else theme.text_secondary, px)
 
 
-class ClusterCard(QAbstractButton):
+class ClusterCard(RowButton):
     """The state of one cluster, its nodes and its commits. The amount of colour is the severity."""
 
-    def __init__(self, parent: QWidget, view: ViewContext, opened: OpenCluster) -> None:
-        super().__init__(parent)
-        self._view = view
-        self._opened = opened
-        self._problems = ProblemTracker()
+    def __init__(self, view: ViewContext, opened: OpenCluster) -> None:
+        super().__init__()
+        self._view, self._opened, self._problems = view, opened, ProblemTracker()
         self.summary = ClusterSummary("", "", Health.UNKNOWN, Headline("", "", ""))
-        self.setCursor(Qt.CursorShape.PointingHandCursor)
-        self.setAttribute(Qt.WidgetAttribute.WA_Hover)
-
-    @property
-    def wanted_height(self) -> int:
-        """The height that the card needs for its nodes."""
-        height = _NODES_AT + min(len(self.summary.nodes), _MAX_NODES) * _NODE_PX + 132
-        return round(height * scale_of(self))
+        self._name, self.badge, self._domain = Text(SEMIBOLD), Badge(), Text()
+        self._title, self._duration, self._sentence = Text(MEDIUM), Text(), make_label()
+        self._title.setFixedHeight(scaled(40))
+        self._sentence.setWordWrap(True)
+        self._sentence.setAlignment(Qt.AlignmentFlag.AlignTop)
+        self._nodes: list[tuple[Symbol, Text, Text, Text]] = []
+        self._rows, self._commits, self._rate = vbox(gap=10, margins=(0, _GAP, 0, _GAP)), Text(), Text()
+        top = hbox(self._name, self.badge, self._domain, grows=self._domain)
+        title = hbox(self._title, self._duration, gap=12, grows=self._duration)
+        commits = hbox(self._commits, None, self._rate)
+        margins = OUTDENT, OUTDENT, OUTDENT, _GRAPH_PX + 2 * OUTDENT
+        self.setLayout(vbox(top, title, self._sentence, None, self._rows, commits, gap=_GAP, margins=margins))
 
     def refresh(self) -> None:
         """Update what has changed."""
-        summary = summary_of(self._opened, self._problems, self._view)
-        if summary != self.summary:
-            self.summary = summary
-            self.setText(summary.name)
-            self.setAccessibleName(summary.text)
-            show_tip(self, "\n".join(tile.node for tile in summary.nodes))
+        summary = self.summary = summary_of(self._opened, self._problems, self._view)
+        theme, measures, headline = self._view.theme, measures_for(self.window().width()), summary.headline
+        band, is_plain = theme.band(summary.level), summary.level is Health.HEALTHY
+        ink, room = theme.text if is_plain else band.text, self.width() - 2 * OUTDENT
+        self.setAccessibleName(summary.text)
+        show_tip(self, "\n".join(tile.node for tile in summary.nodes))
+        self.set_fill(None if is_plain else band.fill)
+        self._name.display(summary.name, ink, measures.body)
+        fill = (theme.mark if is_plain else band.button) if is_production(summary.environment) else None
+        self.badge.show_text(summary.environment, fill, ink)
+        self._domain.display(self._opened.names.label, band.quiet, measures.body)
+        px = fitting_size(headline.text + headline.duration, room - 12, 28, 22, 17, weight=MEDIUM)
+        self._title.display(headline.text, band.strong, px)
+        self._duration.display(headline.duration, band.quiet, px)
+        show_font(self._sentence, measures.title)
+        show_text(self._sentence, headline.sentence)
+        tint(self._sentence, band.text)
+        self._commits.display("Commits", band.quiet, measures.body)
+        self._rate.display(rate_text(summary.commits), ink, measures.title)
+        self._keep_rows(len(summary.nodes))
+        for tile, (symbol, name, state, brief) in zip(summary.nodes, self._nodes, strict=True):
+            symbol.display(
+                tile.symbol, band.strong if summary.level is Health.CRITICAL else theme.role_colour(tile.role)
+            )
+            name.display(fit_name(self._opened.names, tile.node, measures.body, room / 2), ink, measures.body)
+            state.display(tile.state, band.quiet, measures.body)
+            brief.display(tile.brief, band.quiet, measures.body)
         self.update()
 
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the card."""
+    def _keep_rows(self, count: int) -> None:
+        while len(self._nodes) > count:
+            for label in self._nodes.pop():
+                label.deleteLater()
+        while len(self._nodes) < count:
+            brief = Text()
+            brief.setAlignment(Qt.AlignmentFlag.AlignRight)
+            self._nodes.append((Symbol(), Text(SEMIBOLD), Text(), brief))
+            self._rows.addLayout(hbox(*self._nodes[-1], grows=brief))
+
+    def resizeEvent(self, _event: QResizeEvent) -> None:
+        """Fit the headline and the names."""
+        self.refresh()
+
+    def paintEvent(self, event: QPaintEvent) -> None:
+        """Draw the commits below the labels."""
+        super().paintEvent(event)
         painter, theme, summary = QPainter(self), self._view.theme, self.summary
-        band = theme.band(summary.level)
-        is_plain = summary.level is Health.HEALTHY
-        if not is_plain or self.underMouse():
-            draw_background(painter, QRectF(self.rect()), theme.surface if is_plain else band.fill, 8)
-        width, _height = enlarge(painter, self, OUTDENT)
-        left, right = float(OUTDENT), width - OUTDENT
-        ink = theme.text if is_plain else band.text
-        end = draw_text(painter, QPointF(left, 25), summary.name, ink, 13, SEMIBOLD)
-        fill = (theme.mark if is_plain else band.button) if is_production(summary.environment) else None
-        end = draw_label(painter, QPointF(end + 8, 25), summary.environment, ink, fill) + 12
-        draw_text(painter, QPointF(end, 25), self._opened.names.label, band.quiet, width=right - end)
-        headline = summary.headline
-        px = fitting_size(headline.text, right - left, 28, 22, 17, weight=MEDIUM)
-        end = draw_text(painter, QPointF(left, 66), headline.text, band.strong, px, MEDIUM, right - left)
-        end += 12
-        if end < right - 60:
-            draw_text(painter, QPointF(end, 66), headline.duration, band.quiet, px, width=right - end)
-        room = QRectF(left, 87, right - left, 48)
-        draw_paragraph(painter, room, headline.sentence, band.text, 17, max_lines=2)
-        y = self._draw_nodes(painter, left, right)
-        self._draw_commits(painter, QRectF(left, y + 4, right - left, _GRAPH_PX + 50))
-        draw_focus(painter, self, theme, 8)
-
-    def _draw_nodes(self, painter: QPainter, left: float, right: float) -> float:
-        """Draw one line per node. Return the y coordinate of the middle of the next line."""
-        theme, summary = self._view.theme, self.summary
-        band, y = theme.band(summary.level), float(_NODES_AT)
-        ink = theme.text if summary.level is Health.HEALTHY else band.text
-        is_critical = summary.level is Health.CRITICAL
-        names = self._opened.names
-        for tile in summary.nodes[:_MAX_NODES]:
-            colour = band.strong if is_critical else theme.role_colour(tile.role)
-            draw_symbol(painter, tile.symbol, QPointF(left + 8, y), colour)
-            name = fit_name(names, tile.node, 13, (right - left) / 2)
-            end = draw_text(painter, QPointF(left + 24, y), name, ink, weight=SEMIBOLD)
-            end = draw_text(painter, QPointF(max(end + 12, left + 96), y), tile.state, band.quiet)
-            if end + 8 + measure_text(tile.brief) <= right:
-                draw_text_before(painter, QPointF(right, y), tile.brief, band.quiet)
-            y += _NODE_PX
-        hidden = len(summary.nodes) - _MAX_NODES
-        if hidden > 0:
-            draw_text(painter, QPointF(left + 24, y), f"and {hidden} more", band.quiet)
-        return y
-
-    def _draw_commits(self, painter: QPainter, room: QRectF) -> None:
-        theme, summary = self._view.theme, self.summary
-        band = theme.band(summary.level)
-        ink = theme.text if summary.level is Health.HEALTHY else band.text
-        middle = room.top() + 14
-        draw_text(painter, QPointF(room.left(), middle), "Commits", band.quiet)
-        number, unit = split_unit(rate_text(summary.commits))
-        before = draw_text_before(painter, QPointF(room.right(), middle), unit, band.quiet, 17)
-        draw_text_before(painter, QPointF(before - 4, middle), number, ink, 17)
-        graph = QRectF(room.left(), room.bottom() - _GRAPH_PX, room.width(), _GRAPH_PX)
+        ink = theme.text if summary.level is Health.HEALTHY else theme.band(summary.level).text
+        graph = QRectF(OUTDENT, self.height() - OUTDENT - _GRAPH_PX, self.width() - 2 * OUTDENT, _GRAPH_PX)
         line = theme.on_critical_hairline if summary.level is Health.CRITICAL else theme.mark
         painter.fillRect(QRectF(graph.left(), graph.bottom(), graph.width(), 1), line)
         source = self._opened.monitor
@@ -357,7 +308,7 @@ def summary_of(opened: OpenCluster, problems: ProblemTracker, view: ViewContext)
     """Return the current contents of a cluster's card."""
     source = opened.monitor
     if source is None:
-        headline = Headline("Unknown", "", opened.message or "Connecting…")
+        headline = Headline("Not connected", "", opened.message or "Connecting…")
         return ClusterSummary(opened.shown_config.name, opened.shown_config.environment, Health.UNKNOWN, headline)
     state, now_ns = source.state, source.now_ns()
     health = assess(state, now_ns)

@@ -1,11 +1,11 @@
 """The top of the window: the cluster's name, its health and for how long, and what that means for writes."""
 
 from collections.abc import Callable
-from typing import Final, NamedTuple
+from typing import Final
 
-from PySide6.QtCore import QPointF, QRectF, Qt, Signal
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent, QPen, QResizeEvent
-from PySide6.QtWidgets import QHBoxLayout, QWidget
+from PySide6.QtCore import Signal
+from PySide6.QtGui import QFont, QResizeEvent
+from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.incidents.story import IncidentStory
@@ -20,13 +20,15 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of, opened_recording
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
-from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, draw_symbol
-from helios_desktop.qt.style.measures import MARGIN, measures_for
-from helios_desktop.qt.style.style_sheet import BODY, SMALL
-from helios_desktop.qt.style.theme import Band, ui_font
+from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
+from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
+from helios_desktop.qt.style.style_sheet import BODY
+from helios_desktop.qt.style.theme import Band
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
-from helios_desktop.qt.widgets.labels import ElidedLabel, show_tip, tint
+from helios_desktop.qt.widgets.heading import Heading, Headline
+from helios_desktop.qt.widgets.labels import Badge, ElidedLabel, show_tip, tint
 from helios_desktop.qt.widgets.painting import environment_colours, is_production
 from helios_desktop.qt.window.subscriptions import SubscriptionsButton
 from helios_desktop.qt.wording.connection_text import (
@@ -39,7 +41,6 @@ from helios_desktop.qt.wording.connection_text import (
 )
 
 _MINUTE_NS: Final = 60 * NS
-_BADGE_PX: Final = 18
 _DEMO_BUTTON_PX: Final = 150
 _LEAST_TEXT_PX: Final = 100
 _DATE_FROM_PX: Final = 1_100
@@ -50,15 +51,7 @@ _LEVELS_WITH_FOR: Final = (Health.HEALTHY, Health.UNKNOWN)
 """The duration of these levels reads "Healthy for 5 m"."""
 
 
-class Headline(NamedTuple):
-    """The health in a few words, how long it has lasted, and a sentence with the consequence."""
-
-    text: str
-    duration: str
-    sentence: str
-
-
-class Header(QWidget):
+class Header(QFrame):
     """Filled with the colour of the health. Its height does not depend on the health."""
 
     why_requested = Signal()
@@ -71,12 +64,12 @@ class Header(QWidget):
         self._problems = ProblemTracker()
         self.headline = Headline("", "", "")
         self._level = Health.UNKNOWN
-        self._has_replay_bar = False
+        self.heading = Heading()
         self.cluster = FlatButton(opens=True)
         self.alerts_elsewhere = 0
         """The number of open alerts of the clusters that are not shown. It is written beside the name."""
-        self.badge = _Badge()
-        self.insecure = _Badge()
+        self.badge = Badge()
+        self.insecure = Badge()
         """Shown for as long as certificates are not verified."""
         self.domain = ElidedLabel("")
         """The domain that the names of the members leave out. It only gets the room that is left."""
@@ -110,10 +103,10 @@ class Header(QWidget):
         """Put the buttons of the demo at the right end of the band. They keep their place, whatever they say."""
         self._demo_buttons = other, main
         for button in self._demo_buttons:
-            button.setParent(self)
+            self._lower.addWidget(button)
             button.hide()
             button.set_font_size(BODY, QFont.Weight.Medium)
-        main.setFixedWidth(_DEMO_BUTTON_PX)
+        main.setFixedWidth(scaled(_DEMO_BUTTON_PX))
 
     def show_demo_buttons(self, *, is_shown: bool) -> None:
         """Show or hide the buttons of the demo."""
@@ -138,6 +131,8 @@ class Header(QWidget):
     def _fit_height(self) -> None:
         measures = measures_for(self.window().width())
         self.setFixedHeight(measures.top_bar if self._view.is_past_incident else measures.header)
+        self._bar.setFixedHeight(measures.top_bar)
+        self._below.setHidden(self._view.is_past_incident)
 
     @property
     def _is_past(self) -> bool:
@@ -173,17 +168,14 @@ class Header(QWidget):
         if view.is_paused and not self._is_past:  # an old verdict must not look current
             headline = headline._replace(duration=f"at {time_text(now_ns, view.times)}, paused")
         level = Health.HEALTHY if health.is_partial else health.level  # a single gateway is no reason for alarm
-        if (level, self._is_past) != (self._level, self._has_replay_bar):
-            self._level, self._has_replay_bar = level, self._is_past
-            self.update()
+        self._level = level
+        self.heading.display(headline, self._band, "" if level is Health.HEALTHY else LEVEL_SYMBOLS[level])
         if headline != self.headline:
             self.headline = headline
             self.setAccessibleName(f"{headline.text} {headline.duration}")
             self.setAccessibleDescription(headline.sentence)
             show_tip(self, health.text)
-            self.update(0, self._bar.height(), self.width(), self.height() - self._bar.height())
         self._show_bar()
-        # A filled button is wider, so the colours come first.
         self._apply_colours()
         self._show_actions(health, problem)
 
@@ -193,7 +185,7 @@ class Header(QWidget):
             return
         show_tip(self.cluster, "\n".join((source.config.name, *map(str, source.config.addresses))))
         environment = environment_of(source)
-        is_wide = self.width() >= _WORDS_FROM_PX
+        is_wide = self.width() >= scaled(_WORDS_FROM_PX)
         elsewhere = f"{plural(self.alerts_elsewhere, 'alert')} elsewhere" if self.alerts_elsewhere and is_wide else ""
         self.cluster.show_parts(source.config.name, "", elsewhere)
         warning = "TLS NOT VERIFIED" if is_wide else "INSECURE"
@@ -205,17 +197,17 @@ class Header(QWidget):
         self.domain.show_line(view.names.label if is_wide and view.story is None else "")
         self.pause.setAccessibleName("Pause the view" if self.follows_present else "")
         if view.story is not None and view.is_past_incident:
-            self._show_past_incident(view.story, environment, is_wide=self.width() >= _DATE_FROM_PX)
+            self._show_past_incident(view.story, environment, is_wide=self.width() >= scaled(_DATE_FROM_PX))
         elif view.is_replay:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
             # In a small window, the health of the live cluster needs the room of the date.
-            has_date = self.width() >= _DATE_FROM_PX
+            has_date = self.width() >= scaled(_DATE_FROM_PX)
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
             self.pause.show_parts(self._view.wording.close if self._own_live is None else "Go live", "")
             self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
-            self.time.show_parts(f"Paused at {at}" if self.width() >= _DATE_FROM_PX else "", "pause")
+            self.time.show_parts(f"Paused at {at}" if self.width() >= scaled(_DATE_FROM_PX) else "", "pause")
             self.pause.show_parts("Go live", "play")
         else:
             connections = connection_summary(source.state, source.now_ns())
@@ -271,12 +263,14 @@ class Header(QWidget):
             (self.sign_in, needs_login),
             *((button, self._is_demo) for button in self._demo_buttons),
         ):
-            if button.isHidden() is (is_offered and not self._view.is_past_incident):
-                button.setHidden(not button.isHidden())
-                self._place()
+            button.setVisible(is_offered and not self._view.is_past_incident)
 
     def _apply_colours(self) -> None:
         theme, band = self._view.theme, self._band
+        top = theme.accent_fill if self._is_past else band.fill
+        sheet = f"Header {{ background: {band.fill.name()}; }} #bar {{ background: {top.name()}; }}"
+        if sheet != self.styleSheet():
+            self.setStyleSheet(sheet)
         is_plain = band.fill == theme.background
         ink = theme.text_secondary if is_plain else band.quiet
         on_button = ink if is_plain else band.text
@@ -310,74 +304,15 @@ class Header(QWidget):
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the size of the window."""
         super().resizeEvent(event)
-        measures = measures_for(self.window().width())
         self._fit_height()
-        self._bar.setFixedHeight(measures.top_bar)
-        self._bar.setFixedWidth(self.width())
         self._show_bar()
-        self._place()
-
-    def _place(self) -> None:
-        """Put the buttons of the headline at the right edge."""
-        measures = measures_for(self.window().width())
-        right = self.width() - MARGIN
-        top = measures.top_bar + (measures.header - measures.top_bar - measures.button) // 2 - 5
-        for button in reversed((*self._actions, *self._demo_buttons)):
-            if not button.isHidden():
-                size = button.sizeHint().expandedTo(button.minimumSize())
-                button.setGeometry(right - size.width(), top, size.width(), measures.button)
-                right -= size.width() + PADDING
-        self._room = right - MARGIN
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the band, the headline and its sentence."""
-        painter = QPainter(self)
-        theme, band, measures = self._view.theme, self._band, measures_for(self.window().width())
-        painter.fillRect(self.rect(), band.fill)
-        if self._is_past:
-            painter.fillRect(QRectF(0, 0, self.width(), measures.top_bar), theme.accent_fill)
-        if self._view.is_past_incident:
-            return
-        headline = self.headline
-        size = measures.headline
-        font = ui_font(size, QFont.Weight.Medium)
-        font.setLetterSpacing(QFont.SpacingType.AbsoluteSpacing, -0.015 * size)
-        metrics = QFontMetricsF(font)
-        symbol_px = round(size * 0.86)
-        left = float(MARGIN)
-        middle: float = measures.top_bar + (24 if size < 40 else 38 if size < 50 else 44)
-        if self._level is not Health.HEALTHY:
-            draw_symbol(
-                painter, LEVEL_SYMBOLS[self._level], QPointF(left + symbol_px / 2, middle), band.strong, symbol_px
-            )
-            left += symbol_px + size / 2
-        painter.setFont(font)
-        painter.setPen(band.strong)
-        line = QRectF(left, middle - size, self._room - left + MARGIN, 2 * size)
-        text = metrics.elidedText(headline.text, Qt.TextElideMode.ElideRight, line.width())
-        painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, text)
-        width = metrics.horizontalAdvance(text) + size / 2
-        plain = ui_font(size)
-        plain.setLetterSpacing(QFont.SpacingType.AbsoluteSpacing, -0.015 * size)
-        is_beside = width + QFontMetricsF(plain).horizontalAdvance(headline.duration) <= line.width()
-        sentence = headline.sentence
-        if is_beside:
-            painter.setFont(plain)
-            painter.setPen(band.quiet)
-            painter.drawText(line.translated(width, 0), Qt.AlignmentFlag.AlignVCenter, headline.duration)
-        elif headline.duration:
-            sentence = f"{headline.duration}. {sentence}"
-        below = ui_font(measures.title)
-        painter.setFont(below)
-        painter.setPen(band.text)
-        middle += size / 2 + measures.title + (1 if size < 40 else 3)
-        line = QRectF(MARGIN, middle - measures.title, self._room, 2 * measures.title)
-        sentence = QFontMetricsF(below).elidedText(sentence, Qt.TextElideMode.ElideRight, line.width())
-        painter.drawText(line, Qt.AlignmentFlag.AlignVCenter, sentence)
 
     def _build(self) -> None:
-        self._room = 0
-        self._bar = QWidget(self)
+        self._bar, self._below = QWidget(objectName="bar"), QWidget()
+        self._lower = hbox(self.heading, margins=(MARGIN, 0, MARGIN, 10), grows=self.heading)
+        self._below.setLayout(self._lower)
+        self.setLayout(vbox(self._bar, self._below))
+        self.setMinimumWidth(1)  # the words follow the width of the window, and must not hold it open
         row = self._row = QHBoxLayout(self._bar)
         row.setContentsMargins(MARGIN - PADDING, 0, MARGIN - PADDING, 0)
         self.cluster.set_font_size(BODY, QFont.Weight.DemiBold)
@@ -393,7 +328,7 @@ class Header(QWidget):
         for control in (self.live, self.range, self.pause, self.search, self.subscriptions):
             row.addWidget(control)
         for button in self._actions:
-            button.setParent(self)
+            self._lower.addWidget(button)
             button.hide()
             button.set_font_size(BODY, QFont.Weight.Medium)
         for text in (self.wait, self.time):
@@ -406,36 +341,6 @@ class Header(QWidget):
         self.setFixedHeight(measures_for(0).header)
 
 
-class _Badge(QWidget):
-    """A label such as PROD or DEMO. It is hidden while `text` is empty."""
-
-    def __init__(self) -> None:
-        super().__init__()
-        self.text, self._ink = "", QColor()
-        self._fill: QColor | None = None
-
-    def show_text(self, text: str, fill: QColor | None, ink: QColor) -> None:
-        """Show this label, with an outline if it has no fill; "" hides it."""
-        if (text, fill, ink) == (self.text, self._fill, self._ink):
-            return
-        self.text, self._fill, self._ink = text, fill, ink
-        self.setAccessibleName(text)
-        width = QFontMetricsF(ui_font(SMALL, QFont.Weight.DemiBold)).horizontalAdvance(text)
-        self.setFixedSize(round(width) + 12, _BADGE_PX)
-        self.setVisible(bool(text))
-        self.update()
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        painter = QPainter(self)
-        painter.setRenderHint(QPainter.RenderHint.Antialiasing)
-        painter.setPen(QPen(self._ink, 1) if self._fill is None else Qt.PenStyle.NoPen)
-        painter.setBrush(self._fill or Qt.BrushStyle.NoBrush)
-        painter.drawRoundedRect(QRectF(self.rect()).adjusted(0.5, 0.5, -0.5, -0.5), 3, 3)
-        painter.setFont(ui_font(SMALL, QFont.Weight.DemiBold))
-        painter.setPen(self._ink)
-        painter.drawText(self.rect(), Qt.AlignmentFlag.AlignCenter, self.text)
-
-
 def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
     """Return the headline, with short names. If the health is unknown, the sentence names the connection problem."""
     since_ns = headline_since_ns(state, health)
@@ -443,13 +348,15 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
     if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:
         lasted = age_text(minutes * _MINUTE_NS)  # seconds would be movement without information
     duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR else lasted
-    sentence = health.detail
+    text, sentence = health.headline, health.detail
     if problem is not None and health.level is Health.UNKNOWN:
         sentence = f"{problem.sentence} {health.writes_text}"
+        if not any(one.connection.phase in {Phase.LIVE, Phase.POLLING} for one in state.observers.values()):
+            text = "Not connected"
     if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
         sentence += " Latency is not monitored."
     names = short_names(state.members)
-    return Headline(names.shorten(health.headline), duration, names.shorten(sentence))
+    return Headline(names.shorten(text), duration, names.shorten(sentence))
 
 
 def _ago_text(age_ns: int) -> str:

@@ -6,11 +6,12 @@ from functools import partial
 from pathlib import Path
 from typing import Final, Literal
 
-from PySide6.QtCore import QPoint, QPointF, QRectF, QSettings, QSize, Signal
-from PySide6.QtGui import QKeySequence, QPainter, QPaintEvent, QResizeEvent, QShowEvent
-from PySide6.QtWidgets import QHBoxLayout, QMenu, QVBoxLayout, QWidget
+from PySide6.QtCore import QPoint, QSettings, Qt, Signal
+from PySide6.QtGui import QKeySequence, QResizeEvent, QShowEvent
+from PySide6.QtWidgets import QMenu, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import (
@@ -20,26 +21,20 @@ from helios_desktop.qt.clusters.saved_clusters import (
     read_recording,
     recent_recordings,
 )
-from helios_desktop.qt.style.icons import draw_symbol
-from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
+from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.boxes import hbox, vbox
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton, RowButton
-from helios_desktop.qt.widgets.labels import make_label, make_note, show_text
+from helios_desktop.qt.widgets.heading import Heading, Headline
+from helios_desktop.qt.widgets.labels import Symbol, Text, make_label, make_note, show_font, show_text
 from helios_desktop.qt.widgets.painting import (
     MEDIUM,
     SEMIBOLD,
-    draw_background,
-    draw_focus,
-    draw_paragraph,
-    draw_text,
-    enlarge,
-    scale_of,
 )
 from helios_desktop.qt.window.layout import scroll_area
 
 _TOP_PX: Final = 10
 """Between the headline's area and what is below it, as on the page of a cluster."""
-_SMALL_CHOICE_PX: Final = 88
 _BUTTON_PX: Final = 30
 
 
@@ -81,6 +76,7 @@ class StartPage(QWidget):
         self.settings = FlatButton("Settings", "settings")
         self.search = FlatButton("Search", "search", "Ctrl K")
         self.connect_all = FlatButton("Connect to all")
+        self.heading = Heading()
         self.undo = FlatButton()
         self.back = FlatButton()
         """Leads back to the cluster or recording that is open behind this page."""
@@ -134,7 +130,7 @@ class StartPage(QWidget):
         """Offer to restore the cluster that was removed last; None if there is none."""
         self.undo.show_parts("" if removed is None else f"Undo: remove “{removed.name}”", "")
         self.undo.setShortcut(QKeySequence(QKeySequence.StandardKey.Undo))  # a new text resets it
-        self._place()
+        self._show_parts()
 
     def take_focus(self) -> None:
         """Give the focus to the default choice."""
@@ -186,35 +182,21 @@ class StartPage(QWidget):
             button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.surface)
         self.example.set_colours(theme.text, theme.text_secondary, theme.accent)
         self._open.set_colours(theme.text_secondary, theme.text_tertiary, theme.accent)
-        self.update()
+        self._show_parts()
 
     def showEvent(self, event: QShowEvent) -> None:
         """Read the histories again: a cluster may just have been closed."""
         super().showEvent(event)
         source = self._view.source
         self.back.show_parts("" if source is None else f"Back to {source.config.name}", "", "Esc")
-        self._place()
+        self._show_parts()
         self._tasks.start(self._read_histories())
         self._tasks.start(self._read_recordings())
 
     def resizeEvent(self, event: QResizeEvent) -> None:
-        """Place everything."""
+        """Follow the size of the window."""
         super().resizeEvent(event)
-        self._place()
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the name of the program, the headline and its sentence."""
-        painter, theme, measures = QPainter(self), self._view.theme, measures_for(self.window().width())
-        painter.fillRect(self.rect(), theme.background)
-        draw_text(painter, QPointF(MARGIN, measures.top_bar / 2), "Helios Desktop", theme.text, measures.body, SEMIBOLD)
-        size = measures.headline
-        middle = measures.top_bar + (24.0 if size < 40 else 38.0 if size < 50 else 44.0)
-        headline, sentence = self.headline
-        draw_text(painter, QPointF(MARGIN, middle), headline, theme.text, size, MEDIUM)
-        middle += size / 2 + measures.title + (1 if size < 40 else 3)
-        if not self.problem.text():
-            room = self.width() - 2 * MARGIN
-            draw_text(painter, QPointF(MARGIN, middle), sentence, theme.text_secondary, measures.title, width=room)
+        self._show_parts()
 
     # Reading files
 
@@ -253,8 +235,8 @@ class StartPage(QWidget):
 
     @property
     def _headline_buttons(self) -> tuple[FlatButton, ...]:
-        """The buttons beside the headline, from right to left."""
-        return self.back, self.connect_all, self.undo
+        """The buttons beside the headline."""
+        return self.undo, self.connect_all, self.back
 
     def _choose(self, saved_cluster: SavedCluster, _is_checked: bool = False) -> None:
         self.saved_cluster_requested.emit(saved_cluster)
@@ -284,79 +266,40 @@ class StartPage(QWidget):
         self._scroll.setVisible(has_saved or has_files)
         self._files_head.setVisible(has_files)
         self.connect_all.setVisible(len(self.saved_clusters) > 1)
-        for choice in self._choices:
-            choice.show_small(has_saved)
-        self._place()
-        self.update()
+        self._body.setDirection(QVBoxLayout.Direction.BottomToTop if has_saved else QVBoxLayout.Direction.TopToBottom)
+        self._show_parts()
 
-    def _place(self) -> None:
-        width, height, measures = self.width(), self.height(), measures_for(self.window().width())
-        right = width - MARGIN + PADDING
-        for button in (self.search, self.settings):
-            size = button.sizeHint()
-            button.setGeometry(
-                right - size.width(), (measures.top_bar - size.height()) // 2, size.width(), size.height()
-            )
-            right -= size.width() + 14
-        right = width - MARGIN
-        for button in (self.back, self.undo):
-            button.setVisible(bool(button.text()))
-        for button in self._headline_buttons:
-            if not button.isHidden():
-                size = button.sizeHint().boundedTo(QSize(width // 5, _BUTTON_PX))
-                button.setGeometry(right - size.width(), measures.top_bar + 8, size.width(), size.height())
-                right -= size.width() + PADDING
-        top = measures.header + _TOP_PX
-        self.problem.setVisible(bool(self.problem.text()))
-        self.problem.setGeometry(MARGIN, measures.header - 42, width - 2 * MARGIN, 36)
-        has_saved = bool(self.saved_clusters)
-        shown = [self.demo, self.connect_, self.recording]
-        if has_saved:
-            # The list of recordings has a button that opens one.
-            shown = [self.connect_, self.demo, *([] if self.recordings else [self.recording])]
-        column = (width - 2 * (MARGIN - OUTDENT) + 8) / len(shown)
-        tall = (
-            round(_SMALL_CHOICE_PX * scale_of(self))
-            if has_saved
-            else max(choice.height_for(round(column) - 8) for choice in shown)
-        )
-        y = height - tall if has_saved else top
-        for number, choice in enumerate(shown):
-            choice.setGeometry(round(MARGIN - OUTDENT + number * column), y, round(column) - 8, tall)
+    def _show_parts(self) -> None:
+        measures, has_saved = measures_for(self.window().width()), bool(self.saved_clusters)
+        self._name.setFixedHeight(measures.top_bar)
+        self._top.setFixedHeight(measures.header)
+        title, sentence = self.headline
+        self.heading.display(Headline(title, "", sentence), self._view.theme.band(Health.HEALTHY))
+        for part in (self.back, self.undo, self.problem):
+            part.setVisible(bool(part.text()))
         for choice in self._choices:
-            choice.setVisible(choice in shown and not self._demo_signs)
-        if has_saved:
-            self._scroll.setGeometry(0, top, width, y - top - 8)
-        else:
-            top += tall + 2 * MARGIN
-            size = self.example.sizeHint()
-            self.example.setGeometry(MARGIN - PADDING, top, size.width(), size.height())
-            top += size.height()
-            self._scroll.setGeometry(0, top, width, height - top)
+            choice.display(is_small=has_saved)
+            # The list of recordings has a button that opens one.
+            choice.setHidden(bool(self._demo_signs or (choice is self.recording and has_saved and self.recordings)))
         self.example.setVisible(not (has_saved or self._demo_signs))
 
     def _build(self) -> None:
-        for part in (self.settings, self.search, *self._headline_buttons, self.problem, self._scroll, self.example):
-            part.setParent(self)
-        for choice in self._choices:
-            choice.setParent(self)
+        self._name, self._top = make_label("Helios Desktop", kind="heading"), QWidget()
+        bar = hbox(self._name, None, self.settings, self.search, gap=14)
+        below = hbox(self.heading, *self._headline_buttons, margins=(0, 0, PADDING, 10), grows=self.heading)
+        self._top.setLayout(vbox(bar, below, margins=(MARGIN, 0, MARGIN - PADDING, 0), grows=below))
+        self.problem.setContentsMargins(MARGIN, 0, MARGIN, 0)
+        choices = hbox(*self._choices, margins=(MARGIN - OUTDENT, 0, MARGIN - OUTDENT, 0))
+        example = hbox(self.example, None, margins=(MARGIN - PADDING, 0, MARGIN, 0))
+        self._body = vbox(vbox(choices, example, gap=MARGIN), self._scroll, None, grows=self._scroll)
+        self.setLayout(vbox(self._top, self.problem, self._body, gap=_TOP_PX, margins=(0, 0, 0, 8), grows=self._body))
         for button in (*self._headline_buttons, self.example):
             button.set_font_size(13, MEDIUM)
             button.allow_shrinking(_BUTTON_PX)
-        head = QHBoxLayout(self._files_head)
-        head.setContentsMargins(MARGIN, 20, MARGIN - PADDING, 0)
-        head.addWidget(make_label("Recordings", kind="heading"), 1)
-        head.addWidget(self._open)
-        column = QVBoxLayout(self._content)
-        column.setContentsMargins(0, 0, 0, 0)
-        column.setSpacing(0)
-        self._rows, self._files = QVBoxLayout(), QVBoxLayout()
-        self._rows.setSpacing(2)
-        self._files.setSpacing(0)
-        column.addLayout(self._rows)
-        column.addWidget(self._files_head)
-        column.addLayout(self._files)
-        column.addStretch(1)
+        head = make_label("Recordings", kind="heading")
+        self._files_head.setLayout(hbox(head, None, self._open, margins=(OUTDENT, 20, PADDING, 0)))
+        self._rows, self._files = vbox(gap=2), vbox()
+        self._content.setLayout(vbox(self._rows, self._files_head, self._files, None, margins=(PADDING, 0, PADDING, 0)))
         self._connect_signals()
         self.refresh()
 
@@ -382,53 +325,30 @@ class StartChoice(RowButton):
     def __init__(
         self, view: ViewContext, name: tuple[str, str, str], about: str, short: str, *, is_primary: bool = False
     ) -> None:
-        super().__init__(_SMALL_CHOICE_PX)
-        self._view = view
-        self._symbol, self._title, self._verb = name
+        super().__init__()
+        self._view, self._name, self._is_primary = view, name, is_primary
         self._about, self._short = about, short
-        self._is_primary = is_primary
-        self._is_small = False
-        self.setText(self._title)
-        self.setAccessibleName(self._title)
+        self._symbol, self._title, self._description = Symbol(), Text(SEMIBOLD), make_label(kind="dim")
+        self._description.setWordWrap(True)
+        self._description.setAlignment(Qt.AlignmentFlag.AlignTop)
+        self._button = FlatButton(name[2])
+        self._button.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self._button.clicked.connect(self.click)
+        below = vbox(self._description, self._button, gap=14, margins=(scaled(MARGIN), 0, 0, 0))
+        self.setLayout(vbox(hbox(self._symbol, self._title), below, gap=8, margins=(OUTDENT, 14, OUTDENT, 14)))
+        self.setAccessibleName(name[1])
         self.setAccessibleDescription(about)
 
-    def show_small(self, is_small: bool) -> None:
-        """Switch to the small form, which has no button, or back."""
-        self._is_small = is_small
-        self.update()
-
-    def height_for(self, width: int) -> int:
-        """Return the height at this width."""
-        scale = scale_of(self)
-        return round(
-            (self._draw_description(None, (width - 2 * OUTDENT) / scale + 2 * OUTDENT) + 14 + _BUTTON_PX) * scale
-        )
-
-    def paintEvent(self, _event: QPaintEvent) -> None:
-        """Draw the symbol, the title, the sentences and the button."""
-        painter, theme, left = QPainter(self), self._view.theme, OUTDENT + MARGIN
-        if self._is_small and self.underMouse():
-            draw_background(painter, QRectF(self.rect()).adjusted(0, 4, 0, -8), theme.surface, 8)
-        ink = theme.text if self.isEnabled() else theme.text_tertiary
-        full_width, _height = enlarge(painter, self, OUTDENT)
-        draw_symbol(painter, self._symbol, QPointF(OUTDENT + 8, 25), theme.text_secondary)
-        draw_text(painter, QPointF(left, 25), self._title, ink, 17, SEMIBOLD, full_width - left)
-        top = self._draw_description(painter, full_width) + 14
-        if self._is_small:
-            draw_focus(painter, self, theme, 8)
-            return
-        width = draw_text(None, QPointF(), self._verb, ink, weight=MEDIUM) + 28
-        fill, ink = (theme.text, theme.background) if self._is_primary else (theme.surface, ink)
-        room = QRectF(left, top, width, _BUTTON_PX)
-        if self.underMouse() and not self._is_primary:
-            fill = theme.dialog_button
-        draw_background(painter, room, fill)
-        draw_text(painter, QPointF(left + 14, room.center().y()), self._verb, ink, weight=MEDIUM)
-        draw_focus(painter, self, theme, 8)
-
-    def _draw_description(self, painter: QPainter | None, width: float) -> float:
-        left = OUTDENT + MARGIN
-        room = QRectF(left, 42, min(330, width - left - OUTDENT), 0)
-        return room.top() + draw_paragraph(
-            painter, room, self._short if self._is_small else self._about, self._view.theme.text_secondary
-        )
+    def display(self, *, is_small: bool) -> None:
+        """Show the small form, which has no button, or the large one."""
+        theme, measures = self._view.theme, measures_for(self.window().width())
+        symbol, title, _verb = self._name
+        self._symbol.display(symbol, theme.text_secondary)
+        self._title.display(title, theme.text, measures.title)
+        self._title.setFixedHeight(self._title.sizeHint().height())
+        show_font(self._description, measures.body)
+        show_text(self._description, self._short if is_small else self._about)
+        fill, ink = (theme.text, theme.background) if self._is_primary else (theme.dialog_button, theme.text)
+        self._button.set_colours(ink, theme.text_tertiary, theme.accent, fill)
+        self._button.set_font_size(measures.body, MEDIUM)
+        self._button.setHidden(is_small)

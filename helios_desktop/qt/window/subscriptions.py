@@ -17,6 +17,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import ALL_TOPICS, TOPIC_NAMES, Topic, types_of
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_connection
+from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import BODY, SMALL
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
@@ -199,7 +200,7 @@ class SubscriptionsButton(FlatButton):
         self._view = view
         self._popover: SubscriptionsPopover | None = None
         self.set_font_size(BODY, MEDIUM)
-        self.setFixedHeight(26)
+        self.setFixedHeight(scaled(26))
         self.clicked.connect(self.open)
         view.subscriptions_requested.connect(self.open)
 
@@ -229,7 +230,8 @@ class SubscriptionsButton(FlatButton):
         """Update the count."""
         count = f"{len(self.topics)} of {len(Topic)}"
         self.setVisible(self.monitor is not None)
-        is_wide = self._opens = self.window().width() >= _WORDS_FROM_PX
+        is_wide = self.window().width() >= scaled(_WORDS_FROM_PX)
+        self.set_end_symbol("chevron_down" if is_wide else "")
         self.show_parts(*(("Subscriptions", "", count) if is_wide else ("", "switch")))
         self.setAccessibleName(f"Subscriptions, {count}")
 

@@ -77,7 +77,7 @@ def connection_summary(state: ClusterState, now_ns: int) -> ConnectionText:
     """Describe all connections by the worst of them."""
     observers = active_observers(state)
     if not observers:
-        return ConnectionText(Health.UNKNOWN, "Disconnected")
+        return ConnectionText(Health.UNKNOWN, "Disconnected" if state.observers else "Connecting")
     worst = max(observers, key=lambda observer: connection_rank(observer, now_ns))
     live = sum(connection_rank(observer, now_ns) == 0 for observer in observers)
     level, text = phase_text(worst, now_ns)
@@ -99,7 +99,9 @@ def active_observers(state: ClusterState) -> tuple[ObserverState, ...]:
 def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     """Return severity and name of the phase of a connection."""
     match observer.connection.phase:
-        case Phase.IDLE | Phase.CLOSED:
+        case Phase.IDLE:
+            return Health.UNKNOWN, "Connecting"
+        case Phase.CLOSED:
             return Health.UNKNOWN, "Disconnected"
         case Phase.AUTHENTICATING:
             return Health.DEGRADED, "Authenticating"

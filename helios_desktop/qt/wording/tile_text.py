@@ -27,7 +27,6 @@ SEPARATOR: Final = "  ·  "
 _DAY_NS: Final = 86_400 * NS
 _UPTIME_VALID_NS: Final = 35 * NS
 """Three periods of the slowest source that is polled for uptimes."""
-_ORDER: Final = (Role.LEADER, Role.CANDIDATE, Role.FOLLOWER, Role.UNKNOWN, Role.LEARNER)
 
 
 class TileValue(NamedTuple):
@@ -85,13 +84,11 @@ class Tile(NamedTuple):
 
 
 def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> list[Tile]:
-    """Return a tile per member: first those with a problem, then the leader, then the others."""
-    members = [health.members.get(name) or MemberHealth(name) for name in state.nodes]
-    members.sort(key=lambda member: (_ORDER.index(_last_role(member, state)), member.id))
+    """Return a tile per member, in the order of their names."""
+    members = [health.members.get(name) or MemberHealth(name) for name in sorted(state.nodes)]
     tiles = [_with_finding(_tile(member, state, health, now_ns, times), member, health) for member in members]
     names = short_names(state.members)
-    tiles = [tile._replace(cause_parts=tuple(map(names.shorten, tile.cause_parts))) for tile in tiles]
-    return sorted(tiles, key=lambda tile: (not tile.is_lost, tile.node if tile.is_lost else "", not tile.has_problem))
+    return [tile._replace(cause_parts=tuple(map(names.shorten, tile.cause_parts))) for tile in tiles]
 
 
 def _last_role(member: MemberHealth, state: ClusterState) -> Role:
@@ -121,8 +118,9 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         word = member.lost_text
         cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
         since = f"{cause} {_since_text(member.took_part_ns, now_ns, times)}".strip()
-        behind = f"{count_text(node.lag)} {'entry' if node.lag == 1 else 'entries'} behind" if node.lag else ""
-        return Tile(node.id, "cross", word, cause_parts=_parts(since, behind), is_lost=True)
+        last = _values(node, state, role, now_ns, is_past=True)
+        known = tuple(value for value in last if not value.is_off) if node.term is not None else ()
+        return Tile(node.id, "cross", word, values=known, cause_parts=_parts(since), is_lost=True)
     is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN
     values = tuple(_values(node, state, role, now_ns, is_past=is_past))
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None

@@ -88,7 +88,7 @@ async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow
 async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying: MainWindow) -> None:
     assert replaying.windowTitle() == "REPLAY · Demo [DEMO] · Helios"
     header = replaying.panels.header
-    assert header.badge.text == "REPLAY"
+    assert header.badge.text() == "REPLAY"
     assert replaying.history_controller.history.controls.isVisible()
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
 
@@ -116,7 +116,7 @@ async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story,
     assert replaying.shown is story.monitor
     assert replaying.windowTitle() == "Demo [DEMO] · Helios"
     assert not replaying.history_controller.history.controls.isVisible()
-    assert replaying.panels.header.badge.text == "DEMO"
+    assert replaying.panels.header.badge.text() == "DEMO"
 
 
 @pytest.mark.slow

@@ -63,7 +63,7 @@ async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, h
     bank, etcd, prod = (card.summary for card in page.cards.values())
     assert (bank.name, bank.level) == ("bank", Health.DEGRADED)
     assert "is stopped" in bank.headline.text
-    assert bank.nodes[0].is_lost
+    assert sum(tile.is_lost for tile in bank.nodes) == 1
     assert (etcd.name, etcd.level) == ("shop-etcd", Health.UNKNOWN)
     assert (prod.name, prod.headline.text) == ("shop-prod", "Healthy")
 
@@ -119,15 +119,8 @@ async def test_space_does_not_pause_a_cluster_behind_the_page_with_all_clusters(
 async def test_production_label_is_filled_on_a_card(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch, environment: str, is_filled: bool
 ) -> None:
-    filled: list[bool] = []
-
-    def draw_label(*arguments: object) -> float:
-        filled.append(arguments[4] is not None)
-        return 0.0
-
     path = "helios_desktop.qt.window.all_clusters"
     monkeypatch.setattr(f"{path}.environment_of", lambda _source: environment)
-    monkeypatch.setattr(f"{path}.draw_label", draw_label)
     window.all_clusters.refresh()
-    window.all_clusters.cards[host.opened[0]].grab()
-    assert filled == [is_filled]
+    picture = window.all_clusters.cards[host.opened[0]].badge.grab().toImage()
+    assert (picture.pixelColor(3, picture.height() // 2) == DARK.mark) is is_filled

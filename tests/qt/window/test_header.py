@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QObject, QPoint, Qt
-from PySide6.QtGui import QPaintEvent, QRegion
+from PySide6.QtGui import QAccessible, QPaintEvent, QRegion
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
@@ -21,6 +21,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.qt.style import measures
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header, headline_of
@@ -83,7 +84,7 @@ def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext
     assert header.headline.sentence.startswith("node1 is leader. Writes work")
     assert header.accessibleName().startswith("Healthy")
     assert not header.why.isVisible()
-    assert header.badge.text == "DEMO"
+    assert header.badge.text() == "DEMO"
 
 
 def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None:
@@ -92,7 +93,7 @@ def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None
     assert headline_of(ClusterState(), replace(health, since_ns=None), None, 60 * NS).duration == ""
 
 
-def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
+def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     header: Header, view: ViewContext, live: Story, qtbot: QtBot
 ) -> None:
     view.show(live.monitor)
@@ -104,7 +105,7 @@ def test_unknown_is_a_headline_with_its_cause_and_the_next_attempt(
         live.tick()
     header.refresh()
     # The last statuses were valid for 7 of these seconds.
-    assert (header.headline.text, header.headline.duration) == ("Unknown", "for 34\xa0s")
+    assert (header.headline.text, header.headline.duration) == ("Not connected", "for 34\xa0s")
     assert "It is unknown whether writes work." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
@@ -222,3 +223,19 @@ async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, vie
     view.show(cluster.story.monitor)
     assert header.domain.text() == "*.eu-west-1.compute.internal"
     assert "compute" not in header.headline.sentence
+
+
+def test_cluster_that_was_just_opened_is_connecting(header: Header, view: ViewContext) -> None:
+    view.show(SpyMonitor(ClusterConfig("Test", (parse_address("etcd://one"),), Credentials()), lambda: NS))
+    assert header.live.text() == "Connecting"
+
+
+def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
+    header: Header, view: ViewContext, live: Story, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(measures, "text_scale", lambda: 1.5)
+    view.show(live.monitor)
+    header.resize(1300, header.height())
+    title = header.heading.title
+    assert (title.font().pixelSize(), header.height()) == (42, 186)
+    assert QAccessible.queryAccessibleInterface(title).text(QAccessible.Text.Name) == header.headline.text

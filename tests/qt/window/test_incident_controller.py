@@ -77,7 +77,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     panels, story = window.panels, window.view.story
     assert story is not None
     header, since_ns, until_ns = panels.header, *story.span_ns
-    assert "was partitioned" in panels.title.title
+    assert "was partitioned" in panels.title.title.text()
     assert (panels.title.isVisible(), panels.nodes.isVisible(), header.height()) == (True, False, 40)
     assert (header.live.text(), header.pause.text()) == ("Now: Healthy", "Go live")
     assert panels.charts.scale.span_ns == pytest.approx(3 * (until_ns - since_ns), rel=0.01)
@@ -178,7 +178,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
     window.show_monitor(later.monitor)
     await visit(window, incident, until)
     assert window.panels.header.time.text() == "Past incident, 6 hours ago"
-    assert "was partitioned" in window.panels.title.title
+    assert "was partitioned" in window.panels.title.title.text()
     # Its range reaches into the time without a recording, in which no member may be drawn as leader.
     await until(lambda: window.view.now_ns <= made.story.now_ns < window.panels.charts.scale.until_ns)
     assert window.panels.charts.scale.until_ns < (START_S + 200) * NS

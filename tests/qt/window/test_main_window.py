@@ -353,11 +353,11 @@ async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: M
     story = Story(environment="")
     story.go_live()
     window.show_monitor(story.monitor)
-    assert window.panels.header.badge.text == ""
+    assert window.panels.header.badge.text() == ""
     text = '{"type":"pong","timestamp":"2023-11-14T22:13:20Z","boot":"a","simulated":true,"seq":1,"prev":0}'
     story.see(Observation("node1", 1, story.now_ns, Kind.FRAME, text))
     window.pacer.refresh()
-    assert window.panels.header.badge.text == "DEMO"
+    assert window.panels.header.badge.text() == "DEMO"
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 

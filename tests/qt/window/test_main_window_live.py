@@ -64,7 +64,7 @@ async def test_failover_and_lost_gateway_are_shown(
         await until(lambda: button.text() == "Stop the leader")
         assert panels.header.live.text() == "Live"
 
-    await until(lambda: panels.header.headline.text == "Unknown")
+    await until(lambda: panels.header.headline.text == "Not connected")
     await until(lambda: panels.header.headline.sentence.startswith("Connection refused"))
     assert Phase.LIVE not in {observer.connection.phase for observer in monitor.state.observers.values()}
     window.close()

@@ -1,8 +1,9 @@
-"""Node tiles: nodes with a problem come first, and stale values are marked."""
+"""Node tiles: each keeps its place, and stale values are marked."""
 
 import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.model.formatting import TimeStyle
@@ -32,9 +33,7 @@ def nodes(qtbot: QtBot, view: ViewContext) -> NodeTiles:
     return made
 
 
-def test_leader_comes_first_and_has_no_time_if_its_election_was_not_seen(
-    nodes: NodeTiles, view: ViewContext, live: Story
-) -> None:
+def test_leader_has_no_time_if_its_election_was_not_seen(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
     view.show(live.monitor)
     nodes.refresh()
     assert list(nodes.tiles) == ["node1", "node2", "node3"]
@@ -44,7 +43,7 @@ def test_leader_comes_first_and_has_no_time_if_its_election_was_not_seen(
 
 
 @pytest.mark.parametrize(("fault", "state"), [(Stop, "Stopped"), (Partition, "Partitioned")])
-async def test_the_node_in_trouble_comes_first(
+async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     nodes: NodeTiles, view: ViewContext, fault: type[Stop | Partition], state: str
 ) -> None:
     made = SimulatedStory()
@@ -54,10 +53,12 @@ async def test_the_node_in_trouble_comes_first(
     await made.run(30)
     view.show(made.story.monitor)
     nodes.refresh()
-    first, second, _third = nodes.tiles.values()
+    assert list(nodes.tiles) == ["node1", "node2", "node3"]
+    first, second = nodes.tiles[leader], nodes.tiles[made.leader]
     assert (first.tile.node, first.tile.state, first.tile.is_lost) == (leader, state, True)
     assert first.tile.cause.startswith("since")
-    assert not first.tile.values
+    assert first.tile.values[0].text.isdigit()
+    assert first.tile.values[0].is_old
     assert (second.tile.state, "since" in second.tile.note) == ("Leader", True)
 
 
@@ -86,6 +87,7 @@ def test_many_nodes_share_the_width_in_rows(nodes: NodeTiles, view: ViewContext)
     made = SimulatedStory(nodes=9)
     view.show(made.story.monitor)
     nodes.refresh()
+    QApplication.processEvents()
     places = [tile.geometry() for tile in nodes.tiles.values()]
     assert len(places) == 9
     assert not any(one.intersects(other) for at, one in enumerate(places) for other in places[at + 1 :])
@@ -98,7 +100,7 @@ def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
     view.show(live.monitor)
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.UPTIME})
     nodes.refresh()
-    (link,) = nodes.tiles["node2"].links.values()
+    (link,) = (link for link in nodes.tiles["node2"].links if link.isVisible())
     with qtbot.waitSignal(view.subscriptions_requested):
         QTest.mouseClick(link, Qt.MouseButton.LeftButton)
     assert (link.accessibleName(), view.node) == ("Uptime of node2: turned off", None)

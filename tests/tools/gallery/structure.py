@@ -27,7 +27,6 @@ from PySide6.QtWidgets import (
 
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import ElidedLabel
-from helios_desktop.qt.window.all_clusters import IncidentButton
 from tests.tools.gallery.painted import Written
 from tests.tools.gallery.states import has_glyphs
 
@@ -77,7 +76,7 @@ def _of_widget(widget: QWidget) -> Iterator[str]:
             yield f"“{text}” ends with an ellipsis, and no tool tip has the whole"
         return
     needed, room = _needed_px(widget, text), _room_px(widget)
-    is_elided = isinstance(widget, QComboBox | IncidentButton) or (
+    is_elided = isinstance(widget, QComboBox) or (
         isinstance(widget, FlatButton) and widget.minimumSizeHint().width() <= room
     )
     if needed > room + _SLACK_PX and not (is_elided and text in widget.toolTip()):

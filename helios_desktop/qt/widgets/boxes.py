@@ -1,0 +1,33 @@
+"""Rows and columns of widgets in one expression."""
+
+from PySide6.QtWidgets import QBoxLayout, QLayout, QWidget
+
+Part = QWidget | QLayout | None
+"""None is empty space that stretches."""
+Margins = tuple[int, int, int, int]
+"""Left, top, right and bottom, in pixels."""
+
+
+def hbox(*parts: Part, gap: int = 8, margins: Margins = (0, 0, 0, 0), grows: Part = None) -> QBoxLayout:
+    """Return a row, in which the part `grows` gets the room that is left."""
+    box = QBoxLayout(QBoxLayout.Direction.LeftToRight)
+    return _filled(box, parts, gap, margins, grows)
+
+
+def vbox(*parts: Part, gap: int = 0, margins: Margins = (0, 0, 0, 0), grows: Part = None) -> QBoxLayout:
+    """Return a column, in which the part `grows` gets the room that is left."""
+    box = QBoxLayout(QBoxLayout.Direction.TopToBottom)
+    return _filled(box, parts, gap, margins, grows)
+
+
+def _filled(box: QBoxLayout, parts: tuple[Part, ...], gap: int, margins: Margins, grows: Part) -> QBoxLayout:
+    box.setSpacing(gap)
+    box.setContentsMargins(*margins)
+    for part in parts:
+        if part is None:
+            box.addStretch(grows is None)
+        elif isinstance(part, QLayout):
+            box.addLayout(part, part is grows)
+        else:
+            box.addWidget(part, part is grows)
+    return box

@@ -1,0 +1,58 @@
+"""The large first line of a page, and the sentence below it."""
+
+from typing import Final, NamedTuple
+
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QColor, QResizeEvent
+from PySide6.QtWidgets import QSizePolicy, QWidget
+
+from helios_desktop.qt.style.measures import measures_for, scaled
+from helios_desktop.qt.style.theme import Band
+from helios_desktop.qt.widgets.boxes import hbox, vbox
+from helios_desktop.qt.widgets.labels import Symbol, Text
+from helios_desktop.qt.widgets.painting import MEDIUM, fitting_size, measure_text
+
+_GAP: Final = 14
+
+
+class Headline(NamedTuple):
+    """A state in a few words, how long it has lasted, and a sentence with the consequence."""
+
+    text: str
+    duration: str
+    sentence: str
+
+
+class Heading(QWidget):
+    """A long headline gets smaller letters, and moves its duration down."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._symbol, self.title, self.duration, self.sentence = Symbol(), Text(MEDIUM), Text(), Text()
+        self._shown: tuple[Headline, Band, str, QColor | None] | None = None
+        for label in (self.title, self.sentence):
+            label.setTextInteractionFlags(Qt.TextInteractionFlag.TextSelectableByMouse)
+            label.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        for part in (self, self.duration, self.sentence):
+            part.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
+        first = hbox(self._symbol, self.title, self.duration, gap=_GAP, grows=self.duration)
+        self.setLayout(vbox(first, self.sentence, gap=4))
+
+    def display(self, headline: Headline, band: Band, symbol: str = "", symbol_colour: QColor | None = None) -> None:
+        """Show a headline in the colours of this band."""
+        self._shown = headline, band, symbol, symbol_colour
+        measures, (text, duration, sentence) = measures_for(self.window().width()), headline
+        symbol_px = measures.headline * 0.86
+        room = self.contentsRect().width() - _GAP - (scaled(symbol_px) + _GAP if symbol else 0)
+        px = fitting_size(text, room, *range(measures.headline, 19, -2), weight=MEDIUM)
+        if duration and measure_text(text + duration, px, MEDIUM) > room:
+            duration, sentence = "", f"{duration[0].upper()}{duration[1:]}. {sentence}"
+        self._symbol.display(symbol, symbol_colour or band.strong, symbol_px)
+        self.title.display(text, band.strong, px)
+        self.duration.display(duration, band.quiet, px)
+        self.sentence.display(sentence, band.text, measures.title)
+
+    def resizeEvent(self, _event: QResizeEvent) -> None:
+        """Follow the size of the window."""
+        if self._shown is not None:
+            self.display(*self._shown)
