@@ -93,6 +93,7 @@ class FlatButton(QAbstractButton):
                 label.display(line, ink, self._px)
         padding = PADDING if self._fill is None else _FILLED_PADDING
         self._row.setContentsMargins(padding, 0, 5 if self._end_symbol else padding, 0)
+        self._row.activate()  # so that `sizeHint` is right at once
 
     def sizeHint(self) -> QSize:
         """Return the width of all parts."""

@@ -5,7 +5,7 @@ from functools import lru_cache
 from typing import Final
 
 from PySide6.QtCore import QPointF, QRectF, Qt
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen, QPolygonF, QTextLayout
+from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPen, QPolygonF
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.short_names import ShortNames
@@ -74,32 +74,7 @@ def draw_text_before(painter: QPainter, at: QPointF, text: str, colour: QColor, 
     return at.x() - width
 
 
-def draw_paragraph(
-    painter: QPainter | None, area: QRectF, text: str, colour: QColor, px: int = BODY, max_lines: int = 9
-) -> float:
-    """Write whole sentences from the top of `area`, in lines of its width. Return their height.
-
-    Without a painter it only measures.
-    """
-    step = round(px * 1.4)
-    layout = QTextLayout(text, ui_font(px))
-    layout.beginLayout()
-    lines: list[str] = []
-    while (line := layout.createLine()).isValid():
-        line.setLineWidth(area.width())
-        lines.append(text[line.textStart() : line.textStart() + line.textLength()].rstrip())
-        if len(lines) == max_lines:
-            lines[-1] = text[line.textStart() :]
-            break
-    layout.endLayout()
-    if painter is not None:
-        for number, words in enumerate(lines):
-            at = QPointF(area.left(), area.top() + (number + 0.5) * step)
-            draw_text(painter, at, words, colour, px, width=area.width() + 1)
-    return float(len(lines) * step)
-
-
-def draw_label(painter: QPainter, at: QPointF, text: str, colour: QColor, fill: QColor | None = None) -> float:
+def _draw_label(painter: QPainter, at: QPointF, text: str, colour: QColor, fill: QColor | None = None) -> float:
     """Write a word like PROD on `fill`, or with a line around it. Return where it ends."""
     if not text:
         return at.x()
@@ -125,17 +100,6 @@ def draw_label(painter: QPainter, at: QPointF, text: str, colour: QColor, fill: 
 def scale_of(widget: QWidget) -> float:
     """Return how much larger text is in the window of this widget than in a small one."""
     return measures_for(widget.window().width()).body / BODY
-
-
-def enlarge(painter: QPainter, widget: QWidget, inset: int) -> tuple[float, float]:
-    """Scale the painter by `scale_of`, and return the size of the widget in the scaled coordinates.
-
-    inset: the distance of the text from the left and right edges, which is not scaled
-    """
-    scale = scale_of(widget)
-    painter.translate(inset - inset * scale, 0)
-    painter.scale(scale, scale)
-    return (widget.width() - 2 * inset) / scale + 2 * inset, widget.height() / scale
 
 
 def draw_background(painter: QPainter, area: QRectF, colour: QColor, radius: float = RADIUS) -> None:
@@ -228,7 +192,7 @@ def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme, co
     """Draw the environment label of a cluster: filled for production, otherwise outlined. Return where it ends."""
     if colour:
         fill, text = environment_colours(theme, word, colour)
-        return draw_label(painter, at, word, text, fill)
+        return _draw_label(painter, at, word, text, fill)
     if is_production(word):
-        return draw_label(painter, at, word, theme.text, theme.mark)
-    return draw_label(painter, at, word, theme.text_secondary)
+        return _draw_label(painter, at, word, theme.text, theme.mark)
+    return _draw_label(painter, at, word, theme.text_secondary)

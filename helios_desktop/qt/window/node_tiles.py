@@ -158,7 +158,7 @@ class NodeTile(RowButton):
         name = fit_name(self._view.names, tile.node, px, room - measure_text(tile.state, measures.body))
         self._name.display(name, ink, px)
         room -= measure_text(name, px, SEMIBOLD)
-        px = fitting_size(tile.state, room, px, measures.body)
+        px = fitting_size(tile.state, room - tile.is_lost * measure_text(tile.cause, measures.axis), px, measures.body)
         self._state.display(tile.state, quiet, px)
         room -= measure_text(tile.state, px)
         note = tile.cause if tile.is_lost else "" if tile.cause else tile.note
@@ -168,7 +168,7 @@ class NodeTile(RowButton):
     def _show_values(self, measures: Measures, values: tuple[TileValue, ...], ink: QColor, faint: QColor) -> None:
         for number, (column, _label, _text) in enumerate(self._values):
             column.setVisible(number < len(values))
-        for value, (column, label, text), link in zip(values, self._values, self.links, strict=False):
+        for value, (_column, label, text), link in zip(values, self._values, self.links, strict=False):
             label.display(value.label, faint, measures.axis)
             text.display(value.text, faint if value.is_old else ink, measures.body)
             text.setHidden(value.is_off)

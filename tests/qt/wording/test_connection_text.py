@@ -6,12 +6,13 @@ from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in
 from tests.qt.scene import NS, Story
 
 
-def test_without_any_observer_it_is_offline(story: Story) -> None:
-    assert connection_summary(story.monitor.state, story.now_ns).text == "Disconnected"
+def test_before_the_first_attempt_it_is_connecting(story: Story) -> None:
+    assert connection_summary(story.monitor.state, story.now_ns).text == "Connecting"
 
 
 def test_live_connections_are_not_counted_if_all_are_live(live: Story) -> None:
@@ -108,3 +109,8 @@ def test_retry_ranks_like_backoff(live: Story) -> None:
     worst = connection_summary(live.monitor.state, live.now_ns).worst
     assert worst is not None
     assert worst.name == "node2"
+
+
+def test_cause_is_named_once() -> None:
+    sentence = explain(Cause.REFUSED, "a:1: Connection refused").sentence
+    assert sentence == "Connection refused: nothing is listening on that port (a:1)."

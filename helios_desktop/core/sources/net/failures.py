@@ -307,6 +307,7 @@ def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosi
     if cause is Cause.TOO_MANY_LOGINS and detail:
         next_step = f"Try again in {detail}."
     elif detail.lower() not in f"{phrase}.".lower():
+        detail = detail.removesuffix(f": {title}")  # the system's words after the address can be the same as ours
         phrase, reason = f"{phrase} ({detail})", f"{reason} ({detail})" if reason else detail
     return FailureMessage(f"{phrase}." if title else detail, next_step, title, reason)
 
