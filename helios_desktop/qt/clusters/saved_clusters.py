@@ -7,7 +7,7 @@ import msgspec
 from msgspec import Struct
 from PySide6.QtCore import QSettings, Qt, Signal
 from PySide6.QtGui import QKeyEvent, QResizeEvent
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QAbstractButton, QApplication
 
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -150,7 +150,7 @@ class SavedClusterRow(RowButton):
         self._mark, self._name, self._badge = Symbol(), Text(SEMIBOLD), Badge()
         self._texts = address, state, age, last, length = Text(), Text(), Text(), Text(), Text()
         self._button = FlatButton("Sign in" if needs_login else "Connect")
-        self._button.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self._button.setFixedWidth(scaled(82))  # so that the columns of all rows are in line
         self._button.clicked.connect(self.click)
         row = hbox(margins=(OUTDENT, 10, OUTDENT, 10))
         row.addLayout(vbox(hbox(self._name, self._badge, None), address, gap=4), 3)
@@ -202,8 +202,10 @@ class SavedClusterRow(RowButton):
     def is_selected(self) -> bool:
         """Whether Enter connects to this cluster."""
         parent = self.parentWidget()
-        others = [] if parent is None else parent.findChildren(RowButton)
-        return self.hasFocus() or (self._is_first and not any(row.hasFocus() for row in others))
+        others = [] if parent is None else parent.findChildren(QAbstractButton)
+        return (
+            self.hasFocus() or self._button.hasFocus() or (self._is_first and not any(row.hasFocus() for row in others))
+        )
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Delete removes the cluster. Enter on `manage` is left to the window, which presses that button."""

@@ -332,7 +332,6 @@ class StartChoice(RowButton):
         self._description.setWordWrap(True)
         self._description.setAlignment(Qt.AlignmentFlag.AlignTop)
         self._button = FlatButton(name[2])
-        self._button.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self._button.clicked.connect(self.click)
         below = vbox(self._description, self._button, gap=14, margins=(scaled(MARGIN), 0, 0, 0))
         self.setLayout(vbox(hbox(self._symbol, self._title), below, gap=8, margins=(OUTDENT, 14, OUTDENT, 14)))
