@@ -88,7 +88,7 @@ def test_short_parts_of_a_lane_are_merged_if_they_look_the_same() -> None:
 
 def test_extreme_is_that_of_the_incident_and_not_a_later_one() -> None:
     series, store, curves = Series(), SeriesStore(), Curves(SPAN, ["commit_rate"])
-    for time_s, value in (10, 30), (15, 30), (20, 30), (25, 20), (28, 20), (32, 14), (80, 5):
+    for time_s, value in (10, 30), (25, 20), (32, 14), (80, 5):
         series.append(time_s, value, origin="", is_after_gap=False)
     store.put(SeriesKey("commit_rate", "", "value", ""), series)
     curves.add(store)

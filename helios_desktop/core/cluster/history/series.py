@@ -717,6 +717,7 @@ def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
     times_s: sorted, in seconds since the epoch like the other two
     """
     steps_s = np.diff(times_s)
+    steps_s = steps_s[steps_s > 0]  # a downsampled series has its minimum and maximum at the same time
     if not len(steps_s):
         return 0.0
     within_s = np.minimum(np.append(times_s[1:], until_s), until_s) - np.maximum(times_s, since_s)
