@@ -113,7 +113,12 @@ def name_width(moment: Moment, width: int) -> int:
 
 def member_rows(moment: Moment, width: int, max_rows: int) -> list[Content]:
     """Return the headings, and a row per member. If these are more than `max_rows`, the last one counts the rest."""
-    members = moment.members if len(moment.members) <= max_rows else moment.members[: max_rows - 1]
+    members = moment.members
+    if len(members) > max_rows:  # trouble and the leader are the last to be left out
+        ranked = sorted(
+            members, key=lambda one: (not one.is_lost, not moment.has_problem(one), one.role is not Role.LEADER)
+        )
+        members = [member for member in members if member in ranked[: max_rows - 1]]
     names = name_width(moment, width)
     starts = [line("  ", left(("NAME", FAINT), names), "  ", left(("ROLE", FAINT), 11))]
     starts += (_name_and_role(moment, member, names) for member in members)

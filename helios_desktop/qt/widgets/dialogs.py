@@ -33,6 +33,7 @@ from PySide6.QtWidgets import (
     QWidget,
 )
 
+from helios_desktop.qt.style.measures import scaled
 from helios_desktop.qt.style.style_sheet import GAP, SPACE, TITLE
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -132,7 +133,7 @@ class FramedDialog(QDialog):
 
     def __init__(self, title: str, parent: QWidget | None, width: int = WIDTH, height: int = 0) -> None:
         super().__init__(parent, Qt.WindowType.Dialog | Qt.WindowType.FramelessWindowHint)
-        self._preferred_width, self._fixed_height = width, height
+        self._preferred_width, self._fixed_height = scaled(width), scaled(height)
         self._head, self._content = QWidget(), QWidget()
         self._close = FlatButton("", "close")
         self.header, self.body, self.footer = QHBoxLayout(), QVBoxLayout(), QHBoxLayout()

@@ -308,7 +308,8 @@ class Header(QFrame):
         self._show_bar()
 
     def _build(self) -> None:
-        self._bar, self._below = QWidget(objectName="bar"), QWidget()
+        self._bar, self._below = QWidget(), QWidget()
+        self._bar.setObjectName("bar")
         self._lower = hbox(self.heading, margins=(MARGIN, 0, MARGIN, 10), grows=self.heading)
         self._below.setLayout(self._lower)
         self.setLayout(vbox(self._bar, self._below))

@@ -60,12 +60,12 @@ def test_members_without_room_are_counted() -> None:
     assert "Incidents" in text
 
 
-def test_killed_leader_comes_first_without_its_old_values() -> None:
+def test_killed_leader_keeps_its_place_without_its_old_values() -> None:
     text = screen(PlayedMonitor(captured("leader_killed", 19)))
     rows = text.splitlines()
-    assert re.match(
-        r"│ ✕ ip-\S+ +Unreachable +[A-Z][a-z ]+ since [\d:]+ +│", rows[rows.index(row_of(text, "NAME")) + 1]
-    )
+    members = rows[rows.index(row_of(text, "NAME")) + 1 :][:3]
+    assert members == sorted(members, key=lambda row: row.split()[2])
+    assert any(re.match(r"│ ✕ ip-\S+ +Unreachable +[A-Z][a-z ]+ since [\d:]+ +│", row) for row in members)
 
 
 def test_incident_has_the_same_duration_in_its_row_and_in_its_story(monkeypatch: pytest.MonkeyPatch) -> None:
