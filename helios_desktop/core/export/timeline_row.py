@@ -90,6 +90,8 @@ def event_words(event: Event, titles: Mapping[str, str]) -> tuple[str, str]:
 
 def row_of_event(event: Event, titles: Mapping[str, str]) -> TimelineRow:
     """Return the row of a single event."""
-    nodes = event.body.nodes if isinstance(event.body, Incident) else (event.node,)
+    body = event.body
+    nodes = body.nodes if isinstance(body, Incident) else (event.node,)
+    duration = incident_row(body, event.at_ns).duration if isinstance(body, Incident) and body.is_closed else ""
     text = " ".join(event_words(event, titles)).strip()
-    return TimelineRow(event.at_ns, event.severity, tuple(filter(None, nodes)), event.type, text, event)
+    return TimelineRow(event.at_ns, event.severity, tuple(filter(None, nodes)), event.type, text, event, duration)

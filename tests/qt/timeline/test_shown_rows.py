@@ -10,7 +10,7 @@ from msgspec.structs import replace
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.export.event_source import source_of
-from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
+from helios_desktop.core.export.events_file import ExportRequest, Format, first_lines, write_export
 from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage, Votes
@@ -107,3 +107,10 @@ def test_long_title_is_cut_before_the_impact_on_writes(qtbot: QtBot, monkeypatch
     timeline.add(incident(10, "long-name" * 20, until_s=20))
     timeline.panel.grab()
     assert drawn[drawn.index("Writes continued.") - 1].endswith("…")
+
+
+def test_export_of_everything_says_how_long_an_incident_lasted(qtbot: QtBot) -> None:
+    timeline = Incidents(qtbot)
+    timeline.add(incident(10), incident(10, until_s=21))
+    lines = first_lines(source_of(timeline.source), ExportRequest(Format.MARKDOWN, 0), 9, lambda: False)
+    assert [line.split("|")[-2].strip() for line in lines] == ["", "11 s"]
