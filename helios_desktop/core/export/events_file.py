@@ -147,7 +147,7 @@ def _line_blocks(reader: SourceReader, request: ExportRequest) -> Iterator[list[
     """Yield the lines of the file in blocks, which can be empty."""
     file_format, zone = request.format, request.zone
     if request.rows is not None:
-        yield [line for row in request.rows if (line := row_line(row, file_format, zone))]
+        yield [row_line(row, file_format, zone) for row in _written(request.rows, file_format)]
     elif file_format is Format.FRAMES:
         yield from (list(map(frame_line, block)) for block in reader.observations())
     elif file_format.header:
@@ -157,6 +157,13 @@ def _line_blocks(reader: SourceReader, request: ExportRequest) -> Iterator[list[
         yield from ([log_line(event, zone) for event in block] for block in reader.events())
     else:
         yield from ([json_line(event_record(event)) for event in block] for block in reader.events())
+
+
+def _written(rows: Sequence[TimelineRow], file_format: Format) -> Sequence[TimelineRow]:
+    """Return the rows that get a line. One raw message can be behind several rows, and some rows have none."""
+    if file_format.has_events:
+        return rows
+    return list({line: row for row in rows if (line := row_line(row, file_format, UTC))}.values())
 
 
 def _news(events: Iterable[Event], said: dict[object, str]) -> Iterator[TimelineRow]:
@@ -279,7 +286,7 @@ def _count(reader: SourceReader, request: ExportRequest, job: Job) -> RecordingC
     has_events = request.format.has_events
     if request.rows is None:
         return job.last_count(reader.count_events() if has_events else reader.count_observations())
-    rows = [row for row in request.rows if has_events or row_line(row, request.format, UTC)]
+    rows = _written(request.rows, request.format)
     names = Counter(row.event.observation.kind.value if row.event and not has_events else row.type for row in rows)
     times_ns = [row.at_ns for row in rows]
     return RecordingCounts(names, min(times_ns, default=None), max(times_ns, default=None))

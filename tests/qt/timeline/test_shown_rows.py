@@ -114,3 +114,12 @@ def test_export_of_everything_says_how_long_an_incident_lasted(qtbot: QtBot) -> 
     timeline.add(incident(10), incident(10, until_s=21))
     lines = first_lines(source_of(timeline.source), ExportRequest(Format.MARKDOWN, 0), 9, lambda: False)
     assert [line.split("|")[-2].strip() for line in lines] == ["", "11 s"]
+
+
+def test_raw_message_behind_several_rows_is_exported_once(qtbot: QtBot) -> None:
+    timeline = Incidents(qtbot)
+    timeline.panel.header.choose_tab(Tab.ALL)
+    timeline.add(*choices(10, "node1")[2:5], choices(11, "node1")[6])
+    rows = timeline.panel.incident_list.rows()
+    lines = first_lines(source_of(timeline.source), ExportRequest(Format.FRAMES, 0, rows=rows), 9, lambda: False)
+    assert (len(rows), len(lines)) == (4, 2)
