@@ -166,7 +166,7 @@ class GraphActions:
             menu.addSeparator()
         menu.addAction("Copy as data", partial(self.copy_data, graph))
         menu.addAction("Copy as picture", partial(self.copy_picture, graph))
-        menu.addAction("Save as CSV…", lambda: self._ask_path("csv", self._table_text(graph, ",").encode()))
+        menu.addAction("Save as CSV…", lambda: self._ask_path("csv", self._table_text(graph, ",").encode("utf-8-sig")))
         menu.addAction("Save as picture…", partial(self._save_picture, graph))
 
     def _save_picture(self, graph: GraphRow) -> None:
@@ -247,13 +247,13 @@ class GraphActions:
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         table = table_of((at_s, name + unit, repr(value)) for at_s, name, value in graph.values())
         zone = zone_label(times, self._panel.visible_ns()[1])
-        lines = [table_line((f"Time ({zone})", *table.columns), separator)]
+        lines = [table_line(map(plain_numbers, (f"Time ({zone})", *table.columns)), separator)]
         for at_s, texts in table.rows:
             at_ns = round(at_s * NS)
             lines.append(
                 table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times, digits=3)}", *texts), separator)
             )
-        return plain_numbers("".join(lines))
+        return "".join(lines)
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""

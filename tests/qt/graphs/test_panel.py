@@ -511,6 +511,20 @@ def test_table_reads_the_values_of_each_graph_once(
     assert values.call_count == len(drawn(panel).graphs)
 
 
+def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
+) -> None:
+    run(live, 3)
+    view.show(live.monitor)
+    menu = actions.menu(graph(panel))
+    with (
+        mock.patch.object(GraphRow, "values", return_value=[(1.0, "\N{MINUS SIGN}1+ü", 2.0)]),
+        mock.patch.object(actions, "_ask_path") as save,
+    ):
+        next(action for action in menu.actions() if action.text() == "Save as CSV…").trigger()
+    assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime (UTC),'-1+ü (ms)"
+
+
 def test_graph_is_copied_as_data_and_as_picture(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
