@@ -28,7 +28,7 @@ from helios_desktop.core.graphs.definitions import (
 from helios_desktop.core.graphs.graph import GraphRow, IncidentFocus, VisibleData
 from helios_desktop.core.graphs.periods import IncidentMark, Period, outage_bands
 from helios_desktop.core.graphs.samples import Span
-from helios_desktop.core.graphs.time_axis import TimeScale, tick_text, time_ticks
+from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import time_text, zone_label
 from helios_desktop.core.model.health import Writes
 from helios_desktop.core.model.member_colours import member_colours
@@ -51,8 +51,11 @@ from helios_desktop.qt.wording.absences import graph_absence
 from helios_desktop.qt.wording.event_text import incident_symbol, lasting_colour
 
 if TYPE_CHECKING:
+    from helios_desktop.qt.graphs.date_axis import AxisView
     from helios_desktop.qt.graphs.plot import Plot
 
+_Flag = tuple[QRectF, str, QColor, QColor]
+"""A time on the axis: its place, text, background and colour."""
 AXIS_PX: Final = 20
 GAP_PX: Final = 16
 _LANES_GAP_PX: Final = 14
@@ -109,7 +112,7 @@ class GraphCanvas(QWidget):
         self._drawn_ns = 0
         self._is_stale = False
         self._follower: str | None = None
-        self._has_pyqtgraph = False
+        self._time_axis: AxisView | None = None
         self.setAccessibleName("Graphs")
         view.source_changed.connect(self._show_source)
         view.appearance_changed.connect(self.redraw)
@@ -301,6 +304,7 @@ class GraphCanvas(QWidget):
             graph.read(at_ns)
         self.update(0, 0, self.gutter, self.height())
         self.update(self.gutter + self._plot_px, 0, self._names_px, self.height())
+        self._make_room_for_flags()
         self.update(self.axis_area.toAlignedRect())
 
     def _show_source(self) -> None:
@@ -436,10 +440,13 @@ class GraphCanvas(QWidget):
     # Drawing
 
     def _draw_lines(self) -> None:
-        if not self._has_pyqtgraph:
+        if self._time_axis is None:
             return
         from helios_desktop.qt.graphs.plot import Plot  # noqa: PLC0415 - pyqtgraph is slow to import
 
+        self._time_axis.draw(self.axis_area, self.scale, self._look, self._drawn_ns)
+        self._time_axis.show()
+        self._make_room_for_flags()
         while len(self.plots) < len(self.drawn):
             self.plots.append(Plot(self))
             self.plot_added.emit()
@@ -450,7 +457,10 @@ class GraphCanvas(QWidget):
             plot.setVisible(number < len(self.drawn))
 
     def _load_pyqtgraph(self) -> None:
-        self._has_pyqtgraph = True
+        from helios_desktop.qt.graphs.date_axis import AxisView  # noqa: PLC0415 - pyqtgraph is slow to import
+
+        if self._time_axis is None:
+            self._time_axis = AxisView(self)
         self._draw_lines()
         self.update()
 
@@ -471,7 +481,7 @@ class GraphCanvas(QWidget):
             self._paint_lanes(painter)
         for graph in self.drawn:
             graph.paint(painter)
-            if not self._has_pyqtgraph:  # its first import after an installation takes seconds
+            if self._time_axis is None:  # its first import after an installation takes seconds
                 at = graph.area.center()
                 draw_text(painter, at.x(), at.y(), "Loading…", theme.text_tertiary, self._measures.axis)
         if is_needed(self.axis_area.toRect()) or self.view.is_replay:
@@ -479,7 +489,7 @@ class GraphCanvas(QWidget):
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(theme.accent, 2))
             painter.drawRect(QRectF(self.gutter - 1, 1, self._plot_px, self.axis_area.top() - 2))
-        if not self._has_pyqtgraph and self.view.has_graphs:
+        if self._time_axis is None:
             QTimer.singleShot(0, self, self._load_pyqtgraph)
 
     def _paint_marks(self, painter: QPainter) -> None:
@@ -540,40 +550,38 @@ class GraphCanvas(QWidget):
         return self.lanes.lanes if self._has_node_lanes and self.lanes.lanes else (None,)
 
     def _paint_axis(self, painter: QPainter) -> None:
-        view, theme, px = self.view, self.view.theme, self._measures.axis
-        area, scale, now_s = self.axis_area, self.scale, self.view.now_ns / NS
-        middle, left = area.center().y(), float(self.gutter)
-        draw_text(painter, 0, middle, zone_label(view.times, scale.until_ns), theme.text_tertiary, px)
-        covered: list[QRectF] = []
+        view, area, px = self.view, self.axis_area, self._measures.axis
+        middle = area.center().y()
+        draw_text(painter, 0, middle, zone_label(view.times, self.scale.until_ns), view.theme.text_tertiary, px)
         if view.is_replay and not self._is_past_incident:
-            draw_marker(painter, left + scale.clip(view.now_ns), 0, area.top(), theme.accent)
-            covered.append(self._paint_flag(painter, view.now_ns, theme.accent_fill, theme.on_accent))
-        if self.pointed_ns is not None and scale.since_ns <= self.pointed_ns <= scale.until_ns:
-            covered.append(self._paint_flag(painter, self.pointed_ns, theme.surface, theme.text))
-        labels: list[tuple[float, str, QColor]] = []
-        if self.range.selected is None and not view.is_replay:
-            now = time_text(view.now_ns, view.times) if view.is_paused else "now"
-            labels.append((area.right() - measure_text(now, px), now, theme.text))
-        ticks = time_ticks(scale.since_ns / NS, scale.until_ns / NS, scale.width_px, view.times, now_s)
-        for at_s in ticks.at_s:
-            text = tick_text(at_s, ticks.step_s, view.times, now_s)
-            labels.append((left + scale.x_of(round(at_s * NS)) - measure_text(text, px) / 2, text, theme.text_tertiary))
-        for x, text, colour in labels:
-            place = QRectF(x, area.top(), measure_text(text, px), area.height())
-            is_inside = x >= left and place.right() <= area.right() + 1
-            if is_inside and not any(place.adjusted(-4, 0, 4, 0).intersects(other) for other in covered):
-                draw_text(painter, x, middle, text, colour, px)
-                covered.append(place)
+            draw_marker(painter, self.gutter + self.scale.clip(view.now_ns), 0, area.top(), view.theme.accent)
+        for place, text, fill, colour in self._flags():
+            painter.fillRect(place, fill)
+            draw_text(painter, place.center().x() - measure_text(text, px) / 2, middle, text, colour, px)
 
-    def _paint_flag(self, painter: QPainter, at_ns: int, fill: QColor, colour: QColor) -> QRectF:
-        """Write a time on the axis, and return the area that it covers."""
-        px, area, text = self._measures.axis, self.axis_area, time_text(at_ns, self.view.times)
-        width = measure_text(text, px) + GAP_PX
-        left = min(max(float(self.gutter), self.gutter + self.scale.clip(at_ns) - width / 2), area.right() - width)
-        flag = QRectF(left, area.top() + 1, width, area.height() - 2)
-        painter.fillRect(flag, fill)
-        draw_text(painter, flag.left() + GAP_PX / 2, area.center().y(), text, colour, px)
-        return flag
+    def _make_room_for_flags(self) -> None:
+        if self._time_axis is not None:
+            self._time_axis.axis.avoid([QRectF(at.x() - 4, 0, at.width() + 8, AXIS_PX) for at, *_ in self._flags()])
+
+    def _flags(self) -> list[_Flag]:
+        """Return the times of the replay, the pointer and the present."""
+        view, theme, scale, area = self.view, self.view.theme, self.scale, self.axis_area
+
+        def flag(at_ns: int, text: str, fill: QColor, colour: QColor, padding: int = GAP_PX) -> _Flag:
+            width = measure_text(text, self._measures.axis) + padding
+            left = min(self.gutter + max(0.0, scale.clip(at_ns) - width / 2), area.right() - width)
+            return QRectF(left, area.top() + 1, width, area.height() - 2), text, fill, colour
+
+        flags, now = list[_Flag](), time_text(view.now_ns, view.times)
+        if view.is_replay and not self._is_past_incident:
+            flags.append(flag(view.now_ns, now, theme.accent_fill, theme.on_accent))
+        if self.pointed_ns is not None and scale.since_ns <= self.pointed_ns <= scale.until_ns:
+            flags.append(flag(self.pointed_ns, time_text(self.pointed_ns, view.times), theme.surface, theme.text))
+        if self.range.selected is None and not view.is_replay:
+            present = flag(scale.until_ns, now if view.is_paused else "now", theme.background, theme.text, 0)
+            if not any(present[0].intersects(place) for place, *_ in flags):
+                flags.append(present)
+        return flags
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw for the new size."""

@@ -1,4 +1,4 @@
-"""One graph, drawn by pyqtgraph. Only this module imports it, and it is imported after the first paint."""
+"""One graph, drawn by pyqtgraph. This module is imported after the first paint."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
@@ -14,6 +14,7 @@ from helios_desktop.core.graphs.samples import Polyline, extents, only, split_at
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
+from helios_desktop.qt.graphs.date_axis import TimeView
 from helios_desktop.qt.graphs.legend import NAME_GAP_PX, Legend
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.painting import measure_text
@@ -23,7 +24,7 @@ _MAX_OUTAGE_LABELS: Final = 10
 _MIN_BAND_PX: Final = 3
 
 
-class Plot(pg.GraphicsView):
+class Plot(TimeView):
     """A graph with its value axis. Its parent handles the mouse, since the lanes share the time axis.
 
     box:    its x is in seconds since the epoch, and its y is `AxisRange.position`
@@ -31,16 +32,10 @@ class Plot(pg.GraphicsView):
     """
 
     def __init__(self, parent: QWidget | None) -> None:
-        super().__init__(parent, background=None)  # type: ignore[no-untyped-call]
-        for part in (self, self.viewport()):
-            part.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
-        self.setStyleSheet("background: transparent")
-        self.box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, defaultPadding=0)
+        super().__init__(parent)
         self._axis: Any = pg.AxisItem("left", pen=pg.mkPen(None), linkView=self.box, maxTickLength=0)
         self._axis.setStyle(tickAlpha=0, tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
-        for item in (self.box, self._axis):
-            self.scene().addItem(item)
+        self.scene().addItem(self._axis)
         self._items: defaultdict[str, list[Any]] = defaultdict(list)
         self._used = Counter[str]()
         self.labels: list[tuple[str, QRectF]] = []

@@ -9,6 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 import msgspec
+import pyqtgraph as pg
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
 from PySide6.QtGui import QAction, QGuiApplication, QWheelEvent
@@ -366,6 +367,41 @@ def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(pan
     shown, known = (summer_s, summer_s + 60), (summer_s - 86_400, START_S)
     RangeDialog(panel, panel.range, shown, known, TimeStyle.LOCAL).accept()
     assert panel.range.selected == shown
+
+
+def times_on_axis(panel: GraphsPanel) -> list[str]:
+    with mock.patch.object(pg.AxisItem, "drawPicture") as draw:
+        drawn(panel)._load_pyqtgraph()
+        assert panel._time_axis is not None
+        panel._time_axis.grab()
+    return [text.replace(NBSP, "").replace("\N{MINUS SIGN}", "-") for *_, text in draw.call_args.args[-1]]
+
+
+@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@pytest.mark.usefixtures("berlin")
+@pytest.mark.parametrize(
+    ("times", "span_s", "expected"),
+    [
+        (TimeStyle.UTC, 2, "22:13:19.500"),
+        (TimeStyle.UTC, 500, "22:08 22:10 22:12"),
+        (TimeStyle.LOCAL, 86_400, "06:00 12:00 18:00"),
+        (TimeStyle.LOCAL, 4 * 86_400, "11-12 11-13"),
+        (TimeStyle.RELATIVE, 500, "-4min -2min"),
+    ],
+)
+def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle, span_s: int, expected: str) -> None:
+    panel.view.set_appearance(DARK, times)
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - span_s, START_S)
+    assert expected in " ".join(times_on_axis(panel))
+
+
+def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, live: Story) -> None:
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - 500, START_S)
+    before = set(times_on_axis(panel))
+    panel.point((START_S - 200) * NS)
+    assert before - set(times_on_axis(panel)) == {"22:10"}
 
 
 # --- Lanes and incidents ----------------------------------------------------------------------------------------------
