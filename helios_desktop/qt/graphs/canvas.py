@@ -449,6 +449,7 @@ class GraphCanvas(QWidget):
         self._make_room_for_flags()
         while len(self.plots) < len(self.drawn):
             self.plots.append(Plot(self))
+            self.plots[-1].box.setXLink(self._time_axis.box)
             self.plot_added.emit()
         effects = [graph for graph in self.graphs if graph.definition.key == COMMIT_RATE] or self.graphs[-1:]
         for plot, legend in zip(self.plots, self.drawn, strict=False):

@@ -52,7 +52,11 @@ class Plot(TimeView):
         self._pixel = scale.span_ns / NS / area.width(), (top - low) / (area.height() - 1)
         self.box.setGeometry(QRectF(area.left(), _GAP_PX - 1, area.width(), area.height() + 2))
         margin = 1.5 * self._pixel[1]
-        self.box.setRange(xRange=(scale.since_ns / NS, scale.until_ns / NS), yRange=(low - margin, top + margin))
+        self.box.setYRange(low - margin, top + margin)
+        if self.box.linkedView(self.box.XAxis) is None:
+            self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
+        else:
+            self.box.linkedXChanged()  # a link goes by the position on the screen, and does not notice a move
         ticks = [(low + share * (top - low), text) for share, text in legend.ticks()]
         self._axis.setWidth(area.left())
         self._axis.setGeometry(QRectF(0, _GAP_PX - 1, area.left(), area.height() + 2))

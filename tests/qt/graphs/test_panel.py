@@ -778,3 +778,14 @@ def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live
 def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPanel, cause: str) -> None:
     panel.show_graphs(panel.selection.with_latency((cause, "commit_rate")))
     assert "latency" in [row.definition.key for row in panel.graphs]
+
+
+def test_linked_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: Story) -> None:
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - 100, START_S)
+    drawn(panel)._load_pyqtgraph()
+    for width, enlarged in ((1_000, None), (2_600, "latency"), (2_600, None), (701, None)):
+        panel.resize(width, panel.height())
+        panel.enlarge(enlarged)
+        for plot in drawn(panel).plots[: len(panel.graphs)]:
+            assert plot.box.viewRange()[0] == pytest.approx([START_S - 100, START_S], abs=0.001)
