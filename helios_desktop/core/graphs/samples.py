@@ -1,6 +1,6 @@
 """Computations on the samples of a graph, without Qt: joining, downsampling, and finding gaps."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -117,11 +117,15 @@ def widened(line: Polyline, pixel_ratio: float, pixel: Span = (1, 1)) -> Polylin
     )
 
 
-def split_at(line: Polyline, level: float) -> tuple[Polyline, Polyline]:
-    """Return the parts of a line whose `y` is at most `level`, and the other parts. They meet where it crosses."""
+def split_at(line: Polyline, level: float, height: Callable[[Array], Array] = np.asarray) -> tuple[Polyline, Polyline]:
+    """Return the parts of a line whose `y` is at most `level`, and the other parts.
+
+    They meet where it crosses, on an axis that draws values at this `height`.
+    """
     x, y, joins = line
     at = np.flatnonzero(joins[:-1] & ((y[:-1] > level) != (y[1:] > level)))
-    crossings = x[at] + (x[at + 1] - x[at]) * (level - y[at]) / (y[at + 1] - y[at])
+    before, after = height(y[at]), height(y[at + 1])
+    crossings = x[at] + (x[at + 1] - x[at]) * (height(np.full(len(at), level)) - before) / (after - before)
     whole = Polyline(np.insert(x, at + 1, crossings), np.insert(y, at + 1, level), np.insert(joins, at + 1, True))
     return only(whole, np.insert(y <= level, at + 1, True)), only(whole, np.insert(y > level, at + 1, True))
 

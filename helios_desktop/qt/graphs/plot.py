@@ -10,7 +10,7 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.graphs.samples import Polyline, extents, only, split_at, widened
+from helios_desktop.core.graphs.samples import Array, Polyline, extents, only, split_at, widened
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
@@ -22,6 +22,10 @@ from helios_desktop.qt.widgets.painting import measure_text
 _GAP_PX: Final = 8
 _MAX_OUTAGE_LABELS: Final = 10
 _MIN_BAND_PX: Final = 3
+
+
+def _data_item() -> Any:
+    return pg.PlotDataItem(antialias=True, skipFiniteCheck=True, dynamicRangeLimit=None)
 
 
 class Plot(TimeView):
@@ -52,6 +56,7 @@ class Plot(TimeView):
         self._pixel = scale.span_ns / NS / area.width(), (top - low) / (area.height() - 1)
         self.box.setGeometry(QRectF(area.left(), _GAP_PX - 1, area.width(), area.height() + 2))
         margin = 1.5 * self._pixel[1]
+        self._axis.setLogMode(axis.is_log)
         self.box.setYRange(low - margin, top + margin)
         if self.box.linkedView(self.box.XAxis) is None:
             self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
@@ -113,33 +118,46 @@ class Plot(TimeView):
     def _draw_lines(self) -> None:
         """Draw the points of the model: pyqtgraph's own downsampling would lose gaps and the last samples."""
         graph, theme = self._legend.graph, self._legend.look.theme
-        (high,) = graph.axis.position(np.array([graph.definition.high]))
+        (high,) = graph.axis.position(np.array([graph.definition.high]))  # log mode does not map an `InfiniteLine`
         if graph.definition.high < graph.axis.top:
             self._rule(high, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
         for line in sorted(graph.lines, key=lambda line: line.line.name == graph.reading.line):
             colour, style = self._legend.pen_of(line)
-            points = line.points._replace(y=graph.axis.position(line.points.y))
+            points = line.points
             is_future = points.x > graph.data.now_ns / NS + 3 * self._pixel[0]  # only in a replay
-            parts = *split_at(only(points, ~is_future), high), only(points, is_future)
+            parts = (
+                *split_at(only(points, ~is_future), graph.definition.high, graph.axis.position),
+                only(points, is_future),
+            )
             for part, part_colour in zip(parts, (colour, theme.warning, theme.mark), strict=True):
                 if len(part.x):
                     self._curve(part, part_colour, style)
         if graph.reading.point is not None and graph.reading.is_high:
             at_s, value = graph.reading.point
-            self._dots([at_s], graph.axis.position(np.array([value])), theme.warning, 6)
+            self._dots(np.array([at_s]), np.array([value]), theme.warning, 6)
 
     def _curve(self, points: Polyline, colour: QColor, style: Qt.PenStyle) -> None:
-        x, y, joins = widened(points, self.devicePixelRatioF(), self._pixel)
-        curve = self._item("curve", 3, pg.PlotCurveItem)
-        curve.setData(x, y, connect=joins, pen=pg.mkPen(colour, style=style), antialias=True, skipFiniteCheck=True)
+        pen, origin = pg.mkPen(colour, style=style), Polyline(np.zeros(1), np.zeros(1), np.zeros(1, np.bool_))
+        shifts = widened(origin, self.devicePixelRatioF(), self._pixel)
+        for shift in zip(shifts.x, shifts.y, strict=True):
+            curve = self._item("curve", 3, _data_item)
+            curve.setPos(*shift)
+            self._set_data(curve, points.x, points.y, connect=points.joins, pen=pen)
         # A piece that is narrower than a pixel, such as a lone sample, would be invisible.
         ends = np.flatnonzero(~points.joins)
         lone = ends[points.x[ends] - points.x[np.append(0, ends[:-1] + 1)] < self._pixel[0]]
         if len(lone):
             self._dots(points.x[lone], points.y[lone], colour, 3)
 
-    def _dots(self, x: Iterable[float], y: Iterable[float], colour: QColor, px: int) -> None:
-        self._item("dots", 4, pg.ScatterPlotItem).setData(x=x, y=y, size=px, pen=None, brush=colour)
+    def _dots(self, x: Array, y: Array, colour: QColor, px: int) -> None:
+        dots = self._item("dots", 4, _data_item)
+        self._set_data(dots, x, y, pen=None, symbol="o", symbolSize=px, symbolPen=None, symbolBrush=colour)
+
+    def _set_data(self, item: Any, x: Array, values: Array, **style: object) -> None:
+        axis = self._legend.graph.axis
+        # Log mode would leave out a 0, so it is raised to the bottom of the axis.
+        item.setData(x, np.maximum(values, axis.low) if axis.is_log else axis.position(values), **style)
+        item.setLogMode(False, axis.is_log)
 
     def _draw_labels(self) -> None:
         graph, look, area = self._legend.graph, self._legend.look, self._legend.area

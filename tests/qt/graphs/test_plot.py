@@ -114,3 +114,13 @@ def test_names_of_lines_are_apart_and_beside_their_graph(wanted: list[float]) ->
     assert len(places) == len(wanted)
     assert all(0 <= place <= 100.001 for place in places)
     assert all(below - above >= 15.999 for above, below in pairwise(places))
+
+
+def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
+    plot = plot_of(np.array([1, 1, 1, 1, 1_000.0]), 4)
+    graph = plot._legend.graph
+    graph.definition = replace(graph.definition, high=10**1.5)
+    plot.draw(plot._legend)
+    assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
+    x, y = plot._items["curve"][-1].getData()
+    assert [*(x - START_S), *y] == pytest.approx([3.5, 4, 1.5, 3])
