@@ -136,6 +136,19 @@ def only(line: Polyline, wanted: npt.NDArray[np.bool_]) -> Polyline:
     return Polyline(line.x[wanted], line.y[wanted], joins[wanted])
 
 
+def band_edges(lower: Polyline, upper: Polyline) -> tuple[Polyline, Polyline]:
+    """Return the edges of the area between two lines that are not empty. Both have the same `x` and the same gaps."""
+    x = np.intersect1d(lower.x, upper.x)
+    joins, edges = np.arange(len(x)) < len(x) - 1, []
+    for line, extreme in ((lower, np.minimum), (upper, np.maximum)):
+        times, begins = np.unique(line.x, return_index=True)
+        at = np.searchsorted(times, x)
+        edges.append(extreme.reduceat(line.y, begins)[at])
+        gaps_before = np.append(0, np.cumsum(~line.joins))[begins[at]]
+        joins[:-1] &= np.diff(gaps_before) == 0
+    return Polyline(x, edges[0], joins), Polyline(x, edges[1], joins)
+
+
 def extents(line: Polyline, left: float, right: float) -> Array:
     """Return the lowest and the highest y of each segment of the line between two x, with the shape (2, segments)."""
     x, y, joins = line

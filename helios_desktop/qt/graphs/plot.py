@@ -10,7 +10,7 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.graphs.samples import Array, Polyline, extents, only, split_at, widened
+from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at, widened
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
@@ -74,6 +74,7 @@ class Plot(TimeView):
             # On the same pixel as its part in the lanes.
             self._rule(scale.at(round(scale.x_of(marker.at_ns)) + 0.25) / NS, 90, pg.mkPen(marker.colour))
         self._draw_regions()
+        self._draw_band()
         self._draw_lines()
         self._draw_labels()
         for kind, items in self._items.items():
@@ -114,6 +115,20 @@ class Plot(TimeView):
                 self._region(outage.first_ns / NS, outage.last_ns / NS, theme.no_leader_certain)
         for span in graph.off:
             self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
+
+    def _draw_band(self) -> None:
+        bounds = {line.line.key.stat: line.points for line in self._legend.graph.lines if line.line.key.is_bound}
+        if bounds.keys() != {"min", "max"}:
+            return
+        edges = band_edges(bounds["min"], bounds["max"])
+        if edges[0].joins.any():
+            fill = self._item("band", 0, lambda: pg.FillBetweenItem(_data_item(), _data_item()))
+            colour = QColor(self._legend.look.theme.text_tertiary)
+            colour.setAlphaF(0.12)
+            fill.setBrush(colour)
+            for curve, edge in zip(fill.curves, edges, strict=True):
+                self._set_data(curve, edge.x, edge.y, connect=edge.joins)
+            fill.updatePath()  # it does not notice a change of the log mode
 
     def _draw_lines(self) -> None:
         """Draw the points of the model: pyqtgraph's own downsampling would lose gaps and the last samples."""

@@ -11,9 +11,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from PySide6.QtCore import QRectF
 
-from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series import RANGE_STATS, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, range_graphs, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import OutageBand, Period
 from helios_desktop.core.graphs.samples import Array, Samples
@@ -76,6 +76,21 @@ def test_peak_gap_and_lone_sample_are_visible_at_any_zoom_and_scale(span_s: int,
 def test_time_without_data_is_hatched() -> None:
     picture = plot_of(np.ones(3), breaks=(1,)).grab().toImage()
     assert 5 < sum(picture.pixelColor(x, 90) != DARK.background for x in range(300, 400)) < 50
+
+
+@pytest.mark.parametrize("highest", [3.0, 900.0], ids=["linear", "log"])
+def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> None:
+    plot, times_s = plot_of(np.ones(11), 10), START_S + np.arange(11.0)
+    values = {"min": np.array([1.0, 1, 0, *[1] * 8]), "avg": np.full(11, 1.1), "max": np.full(11, highest)}
+    series = {
+        SeriesKey("rpc_range", "vote", stat): Samples(times_s, values[stat], times_s[[5, 6] if stat == "min" else [8]])
+        for stat in RANGE_STATS
+    }
+    graph, data = GraphRow(range_graphs(series)[0]), plot._legend.graph.data
+    graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
+    plot.draw(Legend(graph, plot._legend.area, plot._legend.look))
+    picture = plot.grab().toImage()
+    assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
 
 
 def test_zero_is_drawn_on_a_log_scale() -> None:
