@@ -5,8 +5,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, NamedTuple
 
-from PySide6.QtCore import QAbstractTableModel, QBuffer, QModelIndex, QPoint, QPointF, QRectF, Qt
-from PySide6.QtGui import QCursor, QGuiApplication, QKeySequence, QPainter, QPixmap, QShortcut
+from PySide6.QtCore import QAbstractTableModel, QBuffer, QModelIndex, QPoint, QPointF, Qt
+from PySide6.QtGui import QCursor, QGuiApplication, QImage, QKeySequence, QPixmap, QShortcut
 from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox, QPushButton, QWidget
 
 from helios_desktop.core.export.csv_columns import table_line
@@ -23,16 +23,14 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
-from helios_desktop.qt.graphs.painting import draw_text
+from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
-from helios_desktop.qt.style.style_sheet import BODY
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 
 MAX_ROWS: Final = 2_000
 Cell = tuple[float, str, str]
 """Seconds since the epoch, column, text."""
-_CAPTION_PX: Final = 24
 _VALUES_PX: Final = 560
 
 
@@ -171,7 +169,7 @@ class GraphActions:
 
     def _save_picture(self, graph: GraphRow) -> None:
         buffer = QBuffer()
-        self._picture(graph).save(buffer, "PNG")
+        QPixmap.fromImage(self._picture(graph)).save(buffer, "PNG")
         self._ask_path("png", bytes(buffer.data().data()))
 
     def _ask_path(self, suffix: str, content: bytes) -> None:
@@ -257,27 +255,17 @@ class GraphActions:
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""
-        QGuiApplication.clipboard().setPixmap(self._picture(graph))
+        QGuiApplication.clipboard().setImage(self._picture(graph))
 
-    def _picture(self, graph: GraphRow) -> QPixmap:
+    def _picture(self, graph: GraphRow) -> QImage:
+        from helios_desktop.qt.graphs.picture import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import
+
         panel, view = self._panel, self._panel.view
-        area = panel.area_of(graph)
-        whole, axis = QRectF(0, area.top() - 6, panel.width(), area.height() + 12), panel.axis_area.adjusted(0, 4, 0, 0)
-        parts = [panel.grab(part.toRect()) for part in (whole, axis)]
-        ratio, height = parts[0].devicePixelRatio(), whole.height() + axis.height() + _CAPTION_PX
-        picture = QPixmap(round(panel.width() * ratio), round(height * ratio))
-        picture.setDevicePixelRatio(ratio)
-        picture.fill(view.theme.background)
-        painter = QPainter(picture)
-        painter.drawPixmap(0, 0, parts[0])
-        painter.drawPixmap(0, round(whole.height()), parts[1])
         times = clock_style(view.times)
         first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())
         name = "" if view.source is None else view.source.config.name
         caption = f"{name}   {first} \N{EN DASH} {last} {zone_label(times, panel.visible_ns()[1])}"
-        draw_text(painter, 0, height - _CAPTION_PX / 2, caption, view.theme.text_secondary, BODY)
-        painter.end()
-        return picture
+        return graph_picture(Legend(graph, panel.area_of(graph), panel.drawn[0].look), caption)
 
 
 def _column_titles(title: str, lines: set[str]) -> dict[str, str]:

@@ -557,7 +557,10 @@ def test_graph_is_copied_as_data_and_as_picture(
     assert lines[0] == "Time (UTC)\tnode2 (ms)\tnode3 (ms)"
     assert lines[-1] == "2023-11-14 22:13:30.000\t4.0\t2.0"
     actions.copy_picture(graph(panel))
-    assert QGuiApplication.clipboard().image().width() >= panel.width()
+    picture, area = QGuiApplication.clipboard().image(), panel.area_of(graph(panel)).toRect()
+    assert picture.width() >= panel.width()
+    for x in (0, area.right() - 40, area.right() + 10):  # reading, lines, names
+        assert any(picture.pixelColor(x + at, y).lightness() > 110 for at in range(20) for y in range(area.height()))
 
 
 # --- Drawing ----------------------------------------------------------------------------------------------------------
