@@ -104,19 +104,6 @@ def stepped(line: Polyline) -> Polyline:
     return Polyline(x, y, joins)
 
 
-def widened(line: Polyline, pixel_ratio: float, pixel: Span = (1, 1)) -> Polyline:
-    """Return copies of a line side by side, which are one pixel wide together if each has one pixel of the device.
-
-    Qt takes up to a hundred times as long for a wider pen. `pixel` is its width and height in the units of the line.
-    """
-    steps = [step / pixel_ratio for step in range(1, round(pixel_ratio))]
-    right, down = np.array([(0, 0), *((step, 0) for step in steps), *((0, step) for step in steps)]).T
-    joins = np.tile(line.joins, len(right))
-    return Polyline(
-        np.add.outer(right * pixel[0], line.x).ravel(), np.add.outer(down * pixel[1], line.y).ravel(), joins
-    )
-
-
 def split_at(line: Polyline, level: float, height: Callable[[Array], Array] = np.asarray) -> tuple[Polyline, Polyline]:
     """Return the parts of a line whose `y` is at most `level`, and the other parts.
 

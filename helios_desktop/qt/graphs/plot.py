@@ -10,7 +10,7 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at, widened
+from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
@@ -152,11 +152,12 @@ class Plot(TimeView):
             self._dots(np.array([at_s]), np.array([value]), theme.warning, 6)
 
     def _curve(self, points: Polyline, colour: QColor, style: Qt.PenStyle) -> None:
-        pen, origin = pg.mkPen(colour, style=style), Polyline(np.zeros(1), np.zeros(1), np.zeros(1, np.bool_))
-        shifts = widened(origin, self.devicePixelRatioF(), self._pixel)
-        for shift in zip(shifts.x, shifts.y, strict=True):
+        pen, ratio = pg.mkPen(colour, style=style), self.devicePixelRatioF()
+        # Copies side by side, one pixel of the device each: Qt takes up to a hundred times as long for a wider pen.
+        steps = [step / ratio for step in range(1, round(ratio))]
+        for right, up in ((0, 0), *((step, 0) for step in steps), *((0, step) for step in steps)):
             curve = self._item("curve", 3, _data_item)
-            curve.setPos(*shift)
+            curve.setPos(right * self._pixel[0], up * self._pixel[1])
             self._set_data(curve, points.x, points.y, connect=points.joins, pen=pen)
         # A piece that is narrower than a pixel, such as a lone sample, would be invisible.
         ends = np.flatnonzero(~points.joins)

@@ -139,3 +139,10 @@ def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
     assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
     x, y = plot._items["curve"][-1].getData()
     assert [*(x - START_S), *y] == pytest.approx([3.5, 4, 1.5, 3])
+
+
+def test_line_is_two_pixels_of_the_device_wide_at_double_scale(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Plot, "devicePixelRatioF", lambda _plot: 2.0)
+    plot = plot_of(np.ones(99))
+    shifts = [curve.y() / plot.box.viewPixelSize()[1] for curve in plot._items["curve"]]
+    assert shifts == pytest.approx([0, 0, 0.5], abs=0.01)

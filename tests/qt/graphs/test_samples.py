@@ -10,7 +10,6 @@ from hypothesis import strategies as st
 from helios_desktop.core.cluster.history.series import Series, SeriesKey, SeriesStore
 from helios_desktop.core.graphs.samples import (
     EMPTY,
-    Polyline,
     downsampled,
     growth,
     joined,
@@ -20,7 +19,6 @@ from helios_desktop.core.graphs.samples import (
     stepped,
     times_without_data,
     value_at,
-    widened,
 )
 from helios_desktop.core.graphs.time_axis import axis_range, tick_text, time_ticks
 from helios_desktop.core.model.formatting import (
@@ -218,10 +216,3 @@ def test_peak_of_a_counter_survives_downsampling() -> None:
     rates = growth(few)
     assert [rates.values.min(), rates.values.max(), len(rates.breaks_s)] == [1, 901, 2]
     assert few.values[-1] == values[-1]
-
-
-def test_line_is_two_pixels_of_the_device_wide_at_double_scale() -> None:
-    line = Polyline(np.array([0.0, 9.0]), np.array([4.0, 4.0]), np.array([True, False]))
-    assert widened(line, 1).y.tolist() == [4, 4]
-    double = widened(line, 2)
-    assert (set(double.y.tolist()), double.joins.tolist()) == ({4, 4.5}, [True, False] * 3)
