@@ -1,6 +1,6 @@
 """Computations on the samples of a graph, without Qt: joining, downsampling, and finding gaps."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple
 
@@ -104,24 +104,15 @@ def stepped(line: Polyline) -> Polyline:
     return Polyline(x, y, joins)
 
 
-def widened(line: Polyline, pixel_ratio: float, pixel: Span = (1, 1)) -> Polyline:
-    """Return copies of a line side by side, which are one pixel wide together if each has one pixel of the device.
+def split_at(line: Polyline, level: float, height: Callable[[Array], Array] = np.asarray) -> tuple[Polyline, Polyline]:
+    """Return the parts of a line whose `y` is at most `level`, and the other parts.
 
-    Qt takes up to a hundred times as long for a wider pen. `pixel` is its width and height in the units of the line.
+    They meet where it crosses, on an axis that draws values at this `height`.
     """
-    steps = [step / pixel_ratio for step in range(1, round(pixel_ratio))]
-    right, down = np.array([(0, 0), *((step, 0) for step in steps), *((0, step) for step in steps)]).T
-    joins = np.tile(line.joins, len(right))
-    return Polyline(
-        np.add.outer(right * pixel[0], line.x).ravel(), np.add.outer(down * pixel[1], line.y).ravel(), joins
-    )
-
-
-def split_at(line: Polyline, level: float) -> tuple[Polyline, Polyline]:
-    """Return the parts of a line whose `y` is at most `level`, and the other parts. They meet where it crosses."""
     x, y, joins = line
     at = np.flatnonzero(joins[:-1] & ((y[:-1] > level) != (y[1:] > level)))
-    crossings = x[at] + (x[at + 1] - x[at]) * (level - y[at]) / (y[at + 1] - y[at])
+    before, after = height(y[at]), height(y[at + 1])
+    crossings = x[at] + (x[at + 1] - x[at]) * (height(np.full(len(at), level)) - before) / (after - before)
     whole = Polyline(np.insert(x, at + 1, crossings), np.insert(y, at + 1, level), np.insert(joins, at + 1, True))
     return only(whole, np.insert(y <= level, at + 1, True)), only(whole, np.insert(y > level, at + 1, True))
 
@@ -130,6 +121,19 @@ def only(line: Polyline, wanted: npt.NDArray[np.bool_]) -> Polyline:
     """Return the wanted points, joined only if they were neighbours."""
     joins = line.joins & np.concatenate((wanted[1:], [False]))
     return Polyline(line.x[wanted], line.y[wanted], joins[wanted])
+
+
+def band_edges(lower: Polyline, upper: Polyline) -> tuple[Polyline, Polyline]:
+    """Return the edges of the area between two lines that are not empty. Both have the same `x` and the same gaps."""
+    x = np.intersect1d(lower.x, upper.x)
+    joins, edges = np.arange(len(x)) < len(x) - 1, []
+    for line, extreme in ((lower, np.minimum), (upper, np.maximum)):
+        times, begins = np.unique(line.x, return_index=True)
+        at = np.searchsorted(times, x)
+        edges.append(extreme.reduceat(line.y, begins)[at])
+        gaps_before = np.append(0, np.cumsum(~line.joins))[begins[at]]
+        joins[:-1] &= np.diff(gaps_before) == 0
+    return Polyline(x, edges[0], joins), Polyline(x, edges[1], joins)
 
 
 def extents(line: Polyline, left: float, right: float) -> Array:

@@ -1,4 +1,4 @@
-"""One graph, drawn by pyqtgraph. Only this module imports it, and it is imported after the first paint."""
+"""One graph, drawn by pyqtgraph. This module is imported after the first paint."""
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
@@ -10,10 +10,11 @@ from PySide6.QtCore import QPointF, QRectF, Qt
 from PySide6.QtGui import QBrush, QColor
 from PySide6.QtWidgets import QWidget
 
-from helios_desktop.core.graphs.samples import Polyline, extents, only, split_at, widened
+from helios_desktop.core.graphs.samples import Array, Polyline, band_edges, extents, only, split_at
 from helios_desktop.core.model.formatting import clock_style, time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
+from helios_desktop.qt.graphs.date_axis import TimeView
 from helios_desktop.qt.graphs.legend import NAME_GAP_PX, Legend
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.widgets.painting import measure_text
@@ -23,7 +24,11 @@ _MAX_OUTAGE_LABELS: Final = 10
 _MIN_BAND_PX: Final = 3
 
 
-class Plot(pg.GraphicsView):
+def _data_item() -> Any:
+    return pg.PlotDataItem(antialias=True, skipFiniteCheck=True, dynamicRangeLimit=None)
+
+
+class Plot(TimeView):
     """A graph with its value axis. Its parent handles the mouse, since the lanes share the time axis.
 
     box:    its x is in seconds since the epoch, and its y is `AxisRange.position`
@@ -31,16 +36,10 @@ class Plot(pg.GraphicsView):
     """
 
     def __init__(self, parent: QWidget | None) -> None:
-        super().__init__(parent, background=None)  # type: ignore[no-untyped-call]
-        for part in (self, self.viewport()):
-            part.setFocusPolicy(Qt.FocusPolicy.NoFocus)
-        self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
-        self.setStyleSheet("background: transparent")
-        self.box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, defaultPadding=0)
+        super().__init__(parent)
         self._axis: Any = pg.AxisItem("left", pen=pg.mkPen(None), linkView=self.box, maxTickLength=0)
         self._axis.setStyle(tickAlpha=0, tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
-        for item in (self.box, self._axis):
-            self.scene().addItem(item)
+        self.scene().addItem(self._axis)
         self._items: defaultdict[str, list[Any]] = defaultdict(list)
         self._used = Counter[str]()
         self.labels: list[tuple[str, QRectF]] = []
@@ -57,7 +56,12 @@ class Plot(pg.GraphicsView):
         self._pixel = scale.span_ns / NS / area.width(), (top - low) / (area.height() - 1)
         self.box.setGeometry(QRectF(area.left(), _GAP_PX - 1, area.width(), area.height() + 2))
         margin = 1.5 * self._pixel[1]
-        self.box.setRange(xRange=(scale.since_ns / NS, scale.until_ns / NS), yRange=(low - margin, top + margin))
+        self._axis.setLogMode(axis.is_log)
+        self.box.setYRange(low - margin, top + margin)
+        if self.box.linkedView(self.box.XAxis) is None:
+            self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
+        else:
+            self.box.linkedXChanged()  # a link goes by the position on the screen, and does not notice a move
         ticks = [(low + share * (top - low), text) for share, text in legend.ticks()]
         self._axis.setWidth(area.left())
         self._axis.setGeometry(QRectF(0, _GAP_PX - 1, area.left(), area.height() + 2))
@@ -70,6 +74,7 @@ class Plot(pg.GraphicsView):
             # On the same pixel as its part in the lanes.
             self._rule(scale.at(round(scale.x_of(marker.at_ns)) + 0.25) / NS, 90, pg.mkPen(marker.colour))
         self._draw_regions()
+        self._draw_band()
         self._draw_lines()
         self._draw_labels()
         for kind, items in self._items.items():
@@ -111,36 +116,64 @@ class Plot(pg.GraphicsView):
         for span in graph.off:
             self._region(span.since_ns / NS, (span.until_ns or graph.data.now_ns) / NS, theme.surface)
 
+    def _draw_band(self) -> None:
+        bounds = {line.line.key.stat: line.points for line in self._legend.graph.lines if line.line.key.is_bound}
+        if bounds.keys() != {"min", "max"}:
+            return
+        edges = band_edges(bounds["min"], bounds["max"])
+        if edges[0].joins.any():
+            fill = self._item("band", 0, lambda: pg.FillBetweenItem(_data_item(), _data_item()))
+            colour = QColor(self._legend.look.theme.text_tertiary)
+            colour.setAlphaF(0.12)
+            fill.setBrush(colour)
+            for curve, edge in zip(fill.curves, edges, strict=True):
+                self._set_data(curve, edge.x, edge.y, connect=edge.joins)
+            fill.updatePath()  # it does not notice a change of the log mode
+
     def _draw_lines(self) -> None:
         """Draw the points of the model: pyqtgraph's own downsampling would lose gaps and the last samples."""
         graph, theme = self._legend.graph, self._legend.look.theme
-        (high,) = graph.axis.position(np.array([graph.definition.high]))
+        (high,) = graph.axis.position(np.array([graph.definition.high]))  # log mode does not map an `InfiniteLine`
         if graph.definition.high < graph.axis.top:
             self._rule(high, 0, pg.mkPen(theme.text_tertiary, dash=[2, 4]))
         for line in sorted(graph.lines, key=lambda line: line.line.name == graph.reading.line):
             colour, style = self._legend.pen_of(line)
-            points = line.points._replace(y=graph.axis.position(line.points.y))
+            points = line.points
             is_future = points.x > graph.data.now_ns / NS + 3 * self._pixel[0]  # only in a replay
-            parts = *split_at(only(points, ~is_future), high), only(points, is_future)
+            parts = (
+                *split_at(only(points, ~is_future), graph.definition.high, graph.axis.position),
+                only(points, is_future),
+            )
             for part, part_colour in zip(parts, (colour, theme.warning, theme.mark), strict=True):
                 if len(part.x):
                     self._curve(part, part_colour, style)
         if graph.reading.point is not None and graph.reading.is_high:
             at_s, value = graph.reading.point
-            self._dots([at_s], graph.axis.position(np.array([value])), theme.warning, 6)
+            self._dots(np.array([at_s]), np.array([value]), theme.warning, 6)
 
     def _curve(self, points: Polyline, colour: QColor, style: Qt.PenStyle) -> None:
-        x, y, joins = widened(points, self.devicePixelRatioF(), self._pixel)
-        curve = self._item("curve", 3, pg.PlotCurveItem)
-        curve.setData(x, y, connect=joins, pen=pg.mkPen(colour, style=style), antialias=True, skipFiniteCheck=True)
+        pen, ratio = pg.mkPen(colour, style=style), self.devicePixelRatioF()
+        # Copies side by side, one pixel of the device each: Qt takes up to a hundred times as long for a wider pen.
+        steps = [step / ratio for step in range(1, round(ratio))]
+        for right, up in ((0, 0), *((step, 0) for step in steps), *((0, step) for step in steps)):
+            curve = self._item("curve", 3, _data_item)
+            curve.setPos(right * self._pixel[0], up * self._pixel[1])
+            self._set_data(curve, points.x, points.y, connect=points.joins, pen=pen)
         # A piece that is narrower than a pixel, such as a lone sample, would be invisible.
         ends = np.flatnonzero(~points.joins)
         lone = ends[points.x[ends] - points.x[np.append(0, ends[:-1] + 1)] < self._pixel[0]]
         if len(lone):
             self._dots(points.x[lone], points.y[lone], colour, 3)
 
-    def _dots(self, x: Iterable[float], y: Iterable[float], colour: QColor, px: int) -> None:
-        self._item("dots", 4, pg.ScatterPlotItem).setData(x=x, y=y, size=px, pen=None, brush=colour)
+    def _dots(self, x: Array, y: Array, colour: QColor, px: int) -> None:
+        dots = self._item("dots", 4, _data_item)
+        self._set_data(dots, x, y, pen=None, symbol="o", symbolSize=px, symbolPen=None, symbolBrush=colour)
+
+    def _set_data(self, item: Any, x: Array, values: Array, **style: object) -> None:
+        axis = self._legend.graph.axis
+        # Log mode would leave out a 0, so it is raised to the bottom of the axis.
+        item.setData(x, np.maximum(values, axis.low) if axis.is_log else axis.position(values), **style)
+        item.setLogMode(False, axis.is_log)
 
     def _draw_labels(self) -> None:
         graph, look, area = self._legend.graph, self._legend.look, self._legend.area

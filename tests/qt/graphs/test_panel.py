@@ -9,6 +9,7 @@ from pathlib import Path
 from unittest import mock
 
 import msgspec
+import pyqtgraph as pg
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
 from PySide6.QtGui import QAction, QGuiApplication, QWheelEvent
@@ -368,6 +369,41 @@ def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(pan
     assert panel.range.selected == shown
 
 
+def times_on_axis(panel: GraphsPanel) -> list[str]:
+    with mock.patch.object(pg.AxisItem, "drawPicture") as draw:
+        drawn(panel)._load_pyqtgraph()
+        assert panel._time_axis is not None
+        panel._time_axis.grab()
+    return [text.replace(NBSP, "").replace("\N{MINUS SIGN}", "-") for *_, text in draw.call_args.args[-1]]
+
+
+@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@pytest.mark.usefixtures("berlin")
+@pytest.mark.parametrize(
+    ("times", "span_s", "expected"),
+    [
+        (TimeStyle.UTC, 2, "22:13:19.500"),
+        (TimeStyle.UTC, 500, "22:08 22:10 22:12"),
+        (TimeStyle.LOCAL, 86_400, "06:00 12:00 18:00"),
+        (TimeStyle.LOCAL, 4 * 86_400, "11-12 11-13"),
+        (TimeStyle.RELATIVE, 500, "-4min -2min"),
+    ],
+)
+def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle, span_s: int, expected: str) -> None:
+    panel.view.set_appearance(DARK, times)
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - span_s, START_S)
+    assert expected in " ".join(times_on_axis(panel))
+
+
+def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, live: Story) -> None:
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - 500, START_S)
+    before = set(times_on_axis(panel))
+    panel.point((START_S - 200) * NS)
+    assert before - set(times_on_axis(panel)) == {"22:10"}
+
+
 # --- Lanes and incidents ----------------------------------------------------------------------------------------------
 
 
@@ -535,7 +571,10 @@ def test_graph_is_copied_as_data_and_as_picture(
     assert lines[0] == "Time (UTC)\tnode2 (ms)\tnode3 (ms)"
     assert lines[-1] == "2023-11-14 22:13:30.000\t4.0\t2.0"
     actions.copy_picture(graph(panel))
-    assert QGuiApplication.clipboard().image().width() >= panel.width()
+    picture, area = QGuiApplication.clipboard().image(), panel.area_of(graph(panel)).toRect()
+    assert picture.width() >= panel.width()
+    for x in (0, area.right() - 40, area.right() + 10):  # reading, lines, names
+        assert any(picture.pixelColor(x + at, y).lightness() > 110 for at in range(20) for y in range(area.height()))
 
 
 # --- Drawing ----------------------------------------------------------------------------------------------------------
@@ -756,3 +795,14 @@ def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live
 def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPanel, cause: str) -> None:
     panel.show_graphs(panel.selection.with_latency((cause, "commit_rate")))
     assert "latency" in [row.definition.key for row in panel.graphs]
+
+
+def test_linked_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: Story) -> None:
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - 100, START_S)
+    drawn(panel)._load_pyqtgraph()
+    for width, enlarged in ((1_000, None), (2_600, "latency"), (2_600, None), (701, None)):
+        panel.resize(width, panel.height())
+        panel.enlarge(enlarged)
+        for plot in drawn(panel).plots[: len(panel.graphs)]:
+            assert plot.box.viewRange()[0] == pytest.approx([START_S - 100, START_S], abs=0.001)

@@ -11,9 +11,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 from PySide6.QtCore import QRectF
 
-from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.series import RANGE_STATS, SeriesKey
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.definitions import COMMIT_RATE, standard_graphs
+from helios_desktop.core.graphs.definitions import COMMIT_RATE, range_graphs, standard_graphs
 from helios_desktop.core.graphs.graph import GraphRow, VisibleData
 from helios_desktop.core.graphs.periods import OutageBand, Period
 from helios_desktop.core.graphs.samples import Array, Samples
@@ -78,6 +78,21 @@ def test_time_without_data_is_hatched() -> None:
     assert 5 < sum(picture.pixelColor(x, 90) != DARK.background for x in range(300, 400)) < 50
 
 
+@pytest.mark.parametrize("highest", [3.0, 900.0], ids=["linear", "log"])
+def test_band_survives_a_minimum_of_zero_and_crosses_no_gap(highest: float) -> None:
+    plot, times_s = plot_of(np.ones(11), 10), START_S + np.arange(11.0)
+    values = {"min": np.array([1.0, 1, 0, *[1] * 8]), "avg": np.full(11, 1.1), "max": np.full(11, highest)}
+    series = {
+        SeriesKey("rpc_range", "vote", stat): Samples(times_s, values[stat], times_s[[5, 6] if stat == "min" else [8]])
+        for stat in RANGE_STATS
+    }
+    graph, data = GraphRow(range_graphs(series)[0]), plot._legend.graph.data
+    graph.update(data._replace(periods=[data.periods[0]._replace(series=series)]))
+    plot.draw(Legend(graph, plot._legend.area, plot._legend.look))
+    picture = plot.grab().toImage()
+    assert [at for at in range(10) if picture.pixelColor(150 + 100 * at, 48) == DARK.background] == [4, 5, 7]
+
+
 def test_zero_is_drawn_on_a_log_scale() -> None:
     plot = plot_of(np.array([900.0, 1, 1, 1, 0, 0, 0, 1, 1, 1, 1]), 10)
     assert "Log scale" in dict(plot.labels)
@@ -114,3 +129,20 @@ def test_names_of_lines_are_apart_and_beside_their_graph(wanted: list[float]) ->
     assert len(places) == len(wanted)
     assert all(0 <= place <= 100.001 for place in places)
     assert all(below - above >= 15.999 for above, below in pairwise(places))
+
+
+def test_limit_and_change_of_colour_are_at_the_logarithm() -> None:
+    plot = plot_of(np.array([1, 1, 1, 1, 1_000.0]), 4)
+    graph = plot._legend.graph
+    graph.definition = replace(graph.definition, high=10**1.5)
+    plot.draw(plot._legend)
+    assert plot._items["rule 0"][-1].value() == pytest.approx(1.5)
+    x, y = plot._items["curve"][-1].getData()
+    assert [*(x - START_S), *y] == pytest.approx([3.5, 4, 1.5, 3])
+
+
+def test_line_is_two_pixels_of_the_device_wide_at_double_scale(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Plot, "devicePixelRatioF", lambda _plot: 2.0)
+    plot = plot_of(np.ones(99))
+    shifts = [curve.y() / plot.box.viewPixelSize()[1] for curve in plot._items["curve"]]
+    assert shifts == pytest.approx([0, 0, 0.5], abs=0.01)
