@@ -42,15 +42,14 @@ class DocsDialog(QDialog):
         self.pages.setSpacing(2)
         self.pages.setAccessibleName("Pages")
         self.text.setAccessibleName("Page")
-        # Qt separates the paragraphs of Markdown only if the font's size is in points.
-        self.text.setStyleSheet(f"font-size: {self.fontInfo().pointSize() + 1}pt")
-        self.text.ensurePolished()
+        self.text.setProperty("kind", "docs")
         self.pages.addItems([_title(path) for path in paths])
         row = QHBoxLayout(self)
         row.addWidget(self.pages, 1)
         row.addWidget(self.text, 3)
         self.pages.currentRowChanged.connect(self._show_page)
         self.text.sourceChanged.connect(self._select_page)
+        self.text.ensurePolished()
         self.pages.setCurrentRow(0)
         resize_to_screen(self, 1080, 720)
 

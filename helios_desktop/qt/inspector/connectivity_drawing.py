@@ -25,7 +25,7 @@ def draw_connectivity(
 ) -> QImage | None:
     """Return the drawing, `width` device-independent pixels wide; None if there are too few or too many members."""
     members = health.members
-    nodes = sorted(members, key=lambda node: (not members[node].is_lost, node))
+    nodes = sorted(members)
     if not 2 <= len(nodes) <= MAX_NODES:
         return None
     positions = _positions(nodes, width)

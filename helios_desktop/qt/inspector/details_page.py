@@ -349,9 +349,9 @@ def lines(items: Sequence[DetailLine], label_px: int = 96) -> str:
 
 def table(head: Sequence[str], rows: Iterable[Sequence[str]], old: Sequence[int] = ()) -> str:
     """Return a table with a name and a value for each column of `head`. The columns `old` (from 1) are dimmed."""
-    widths = ('width="136"', *[""] * (len(head) - 1))
+    widths = ('width="35%"', *[""] * (len(head) - 1))
     cells = "".join(f'<td {px} class="faint">{html.escape(text)}</td>' for px, text in zip(widths, head, strict=True))
-    body = [f'<tr><td width="120"></td>{cells}</tr>']
+    body = [f'<tr><td width="31%"></td>{cells}</tr>']
     for name, *values in rows:
         cells = "".join(
             f'<td class="{"faint" if column in old else "value"}">{html.escape(value)}</td>'

@@ -152,6 +152,8 @@ QListView[kind="field"]::item:selected { background: ${dialog_button}; color: ${
 QListView[kind="bare"], QListView[kind="bare"]:focus { border: none; }
 QListView[kind="bare"]::item { padding: 7px ${gap}px; border-radius: ${radius}px; }
 QListView[kind="bare"]::item:selected { background: ${dialog_button}; color: ${text}; }
+/* Qt separates the paragraphs of Markdown only if the size is in points. */
+QTextBrowser[kind="docs"] { font-size: ${docs}pt; }
 QFrame[kind="side"] { background: ${surface}; }
 QFrame[kind="banner"] { background: ${surface}; border-bottom: 1px solid ${hairline}; }
 QFrame[kind="well"] { background: ${field}; border: 1px solid ${field_line}; border-radius: ${radius}px; }
@@ -176,5 +178,5 @@ def style_sheet(name: str, **colours: QColor) -> str:
         role: colour.name(QColor.NameFormat.HexRgb if colour.alpha() == 255 else QColor.NameFormat.HexArgb)
         for role, colour in colours.items()
     }
-    sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": scaled(TITLE)}
+    sizes = {"radius": RADIUS, "space": SPACE, "gap": GAP, "pad": PAD, "title": scaled(TITLE), "docs": scaled(SMALL)}
     return _SHEET.substitute(names, name=name, **sizes)

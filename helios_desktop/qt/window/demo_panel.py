@@ -275,7 +275,7 @@ class FaultButton(QAbstractButton):
         self._is_choice = is_choice
         self._duration, self.is_on = "", False
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
-        # A click leaves the focus where it was: the next Space pauses the view instead of repeating a fault.
+        # A click leaves the focus where it was, so that the next Space does not repeat a fault.
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.clicked.connect(lambda _is_checked: run())
 

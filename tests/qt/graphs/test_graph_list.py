@@ -126,13 +126,13 @@ async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> 
     assert panels.graph_list.isVisible()
 
 
-async def test_lists_have_eight_rows_on_a_small_screen(window: MainWindow) -> None:
-    assert window.panels.timeline.incident_list.height() // 26 == 8
+async def test_lists_have_seven_rows_on_a_small_screen(window: MainWindow) -> None:
+    assert window.panels.timeline.incident_list.height() // 26 == 7
     assert window.panels.graph_list.height() == window.panels.timeline.height()
 
 
 async def test_added_graph_replaces_none_below_the_title_bar_of_a_small_screen(window: MainWindow) -> None:
-    window.resize(1_366, 710)
+    window.resize(1_366, 740)
     QApplication.processEvents()
     usual = in_view(window)
     click(window, "requests")

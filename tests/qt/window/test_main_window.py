@@ -482,7 +482,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
 
 
 async def test_ctrl_slash_shows_the_shortcuts(window: MainWindow) -> None:
-    QTest.keyClicks(window, "?")
+    QTest.keyClicks(window, "/", Qt.KeyboardModifier.ControlModifier)
     (sheet,) = window.findChildren(ShortcutsDialog)
     assert sheet.isVisible()
 

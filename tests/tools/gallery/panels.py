@@ -20,6 +20,7 @@ from helios_desktop.core.sources.check_results import CheckStep
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.core.sources.net.failures import Failure
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
@@ -296,6 +297,7 @@ SHOWN: Final = (
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
     Panel(DIALOGS, "Settings", SettingsDialog, _opened("settings.show", SettingsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Shortcuts", ShortcutsDialog, _opened("shortcuts.show", ShortcutsDialog), frozenset({"live"})),
+    Panel(DIALOGS, "Documentation", DocsDialog, _opened("help.docs", DocsDialog), frozenset({"live"})),
     Panel(DIALOGS, "Bookmarks", NotesDialog, _opened("notes.list", NotesDialog), SOME | {"loading"}),
     Panel(DIALOGS, "Bookmark", NoteDialog, _opened("notes.bookmark", NoteDialog), SOME),
     Panel(DIALOGS, "Save a recording", SaveDialog, _opened("recording.save", SaveDialog), SOME),
