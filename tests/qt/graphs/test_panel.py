@@ -772,7 +772,9 @@ def test_menu_enlarges_a_graph_and_chooses_its_statistic(
     assert drawn(panel).graphs[0].current["node2"] == 2
 
 
-@pytest.mark.parametrize(("kind", "start"), [("CSV", b"Time (UTC),node2 (ms)"), ("picture", b"\x89PNG")])
+@pytest.mark.parametrize(
+    ("kind", "start"), [("CSV", "Time (UTC),node2 (ms)".encode("utf-8-sig")), ("picture", b"\x89PNG")]
+)
 def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes) -> None:
     run(live, 10)
     panel.view.show(live.monitor)

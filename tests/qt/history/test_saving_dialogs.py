@@ -219,5 +219,5 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     assert banner.text.startswith("Cannot open ")
     export = window.findChildren(TimelinePanel)[0].open_export()
     assert export is not None
-    assert any(scope.text().startswith("This incident and the time around it, ") for scope in export.scopes)
+    assert export.scope.name == "The rows shown"
     export.reject()

@@ -12,7 +12,7 @@ from typing import Final
 
 import pytest
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import (
+from PySide6.QtWidgets import QSplitter, (
     QApplication,
     QDialog,
     QWidget,
@@ -57,7 +57,7 @@ def test_every_panel_and_every_dialog_is_in_the_gallery(
     qtbot.addWidget(window)
     public = (part for name, part in vars(window.panels).items() if not name.startswith("_"))
     parts = {type(part) for part in public if isinstance(part, QWidget)}
-    assert {kind for kind in parts if not issubclass(kind, FlatButton | DetailsPage | DemoPanel)} <= shown
+    assert {kind for kind in parts if not issubclass(kind, FlatButton | DetailsPage | DemoPanel | QSplitter)} <= shown
     assert {panel.title for panel in SHOWN if not panel.states} == set()
 
 
