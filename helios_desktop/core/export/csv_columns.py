@@ -46,7 +46,7 @@ def csv_header() -> str:
 
 def csv_line(row: TimelineRow, zone: tzinfo | None) -> str:
     """Return the cells of `CSV_COLUMNS` as a line. A `zone` of None is local time."""
-    texts = row.subject, row.type, plain_numbers(row.text), plain_numbers(row.duration), row.observer
+    texts = row.subject, row.type, plain_numbers(row.counted_text), plain_numbers(row.duration), row.observer
     details = "true", "", ""
     if row.event is not None:
         data, extra = event_data(row.event)
@@ -54,10 +54,12 @@ def csv_line(row: TimelineRow, zone: tzinfo | None) -> str:
     return table_line((row.time(zone), row.severity.name.lower(), *map(_as_text, texts), *details))
 
 
-def table_line(cells: Iterable[str], delimiter: str = ",") -> str:
-    """Return the cells as a line for spreadsheets. An apostrophe keeps a cell from being executed as a formula."""
+def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:
+    """Return the cells as a line for spreadsheets. An apostrophe keeps a text from being executed as a formula."""
     line = io.StringIO(newline="")
-    csv.writer(line, delimiter=delimiter).writerow(map(_safe_cell, cells))
+    csv.writer(line, delimiter=delimiter).writerow(
+        _safe_cell(cell) if isinstance(cell, str) else cell for cell in cells
+    )
     return line.getvalue()
 
 

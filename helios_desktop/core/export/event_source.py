@@ -10,12 +10,15 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final, TypeVar
 
+from msgspec.structs import replace
+
 from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.export.timeline_row import row_of_event
 from helios_desktop.core.journal.files import opened
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import BATCH, RecordingCounts, Search
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 
@@ -66,6 +69,36 @@ class EventSource:
             yield SourceReader(self, reader, event_filter, unsaved)
 
 
+class _SentenceSearch:
+    """Like `Search`, but finds words as the timeline does: the journal's index lacks the sentences that are shown."""
+
+    def __init__(self, reader: JournalReader, event_filter: EventFilter) -> None:
+        self._candidates = Search(reader, replace(event_filter, text="", pattern=""))
+        self._matcher = TextMatcher(event_filter)
+
+    def events(self) -> Iterator[list[Event]]:
+        for block in self._candidates.events():
+            yield [event for event in block if _matches(EVERYTHING, self._matcher, event)]
+
+    def observations(self) -> Iterator[list[Observation]]:
+        last: list[Event] = []  # the events of one observation can be in two blocks
+        for block in self.events():
+            yield _observations_of(last + block)[len(_observations_of(last)) :]
+            last = block[-1:] or last
+
+    def count(self) -> Iterator[RecordingCounts]:
+        counted = RecordingCounts({}, None, None)
+        for block in self.events():
+            counted = _add_counts(counted, Counter(event.type for event in block), [event.at_ns for event in block])
+            yield counted
+
+    def count_observations(self) -> Iterator[RecordingCounts]:
+        counted = RecordingCounts({}, None, None)
+        for block in self.observations():
+            counted = _add_counts(counted, Counter(one.kind.value for one in block), [one.received_ns for one in block])
+            yield counted
+
+
 class SourceReader:
     """Counts and reads the selected events of an open source. Its methods raise the errors of `EventSource.open`.
 
@@ -78,7 +111,8 @@ class SourceReader:
         self.source = source
         self.reader = reader
         self.event_filter = event_filter
-        self._file_events = None if reader is None else Search(reader, event_filter)
+        search = Search if TextMatcher(event_filter).is_empty else _SentenceSearch
+        self._file_events = None if reader is None else search(reader, event_filter)
         self._unsaved = unsaved
 
     def count_events(self) -> Iterator[RecordingCounts]:
@@ -138,7 +172,7 @@ def _matches(event_filter: EventFilter, matcher: TextMatcher, event: Event) -> b
         event_filter.matches_type(event.type)
         and event_filter.matches_names(event.node, event.observer)
         and event_filter.matches_time(event.at_ns)
-        and matches_event(matcher, event)
+        and (matcher.is_empty or row_of_event(event, {}).matches(EVERYTHING, matcher, event.observation.text))
     )
 
 
@@ -146,7 +180,7 @@ def _observations_of(events: Sequence[Event]) -> list[Observation]:
     """Return the observation behind each event, without repetitions and ticks."""
     observations: list[Observation] = []
     for event in events:
-        if event.observation.kind is not Kind.TICK and (not observations or event.observation is not observations[-1]):
+        if event.observation.kind is not Kind.TICK and (not observations or event.observation != observations[-1]):
             observations.append(event.observation)
     return observations
 

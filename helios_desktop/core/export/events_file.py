@@ -99,7 +99,7 @@ class ExportRequest:
     event_filter:   selects the events; for `frames` it selects the observations that caused them
     zone:           time zone for CSV and log; None for local time
     exported_at_ns: the current time, for the metadata
-    is_complete:    False if the export ended before the requested time
+    is_complete:    False if the export ended before the requested time, or if `rows` are only the newest matches
     rows:           what a timeline shows with that filter, to be written instead of the events
     """
 
@@ -135,9 +135,13 @@ def row_line(row: TimelineRow, file_format: Format, zone: tzinfo | None) -> str:
         return csv_line(row, zone) if file_format is Format.CSV else row.as_markdown(zone)
     if file_format is Format.FRAMES:
         return "" if event is None or event.observation.kind is Kind.TICK else frame_line(event.observation)
-    said = {"type": row.type, "severity": row.severity.name.lower(), "summary": plain_numbers(row.text)}
+    said = {"type": row.type, "severity": row.severity.name.lower(), "summary": plain_numbers(row.counted_text)}
     if file_format is Format.LOG:
-        return log_line(event, zone) if event else f"{_datetime(row.at_ns, zone):%Y/%m/%d %H:%M:%S} {json_line(said)}"
+        return (
+            log_line(event, zone, row.earlier)
+            if event
+            else f"{_datetime(row.at_ns, zone):%Y/%m/%d %H:%M:%S} {json_line(said)}"
+        )
     at = format_timestamp(row.at_ns)
     bare = {"node": None, "timestamp": at, "received_at": at, "reported_by": "", "data": None, "derived": True}
     return json_line({**(event_record(event) if event else bare), **said})
@@ -185,13 +189,14 @@ def frame_line(observation: Observation) -> str:
     return json_line(record)
 
 
-def log_line(event: Event, zone: tzinfo | None) -> str:
+def log_line(event: Event, zone: tzinfo | None, earlier: int = 0) -> str:
     """Return the line that the documented Go client logs: the time in seconds, and the message with sorted keys.
 
     `node` is added, because most messages do not name theirs. An event that is not a received message has the same
-    format, with `reported_by`, and with `derived` if inferred.
+    format, with `reported_by`, and with `derived` if inferred. `earlier` counts the repeats of a folded row.
     """
-    text = _encode_sorted(_logged_message(event) | ({"node": event.node} if event.node else {})).decode()
+    added = {key: value for key, value in (("node", event.node), ("earlier", earlier)) if value}
+    text = _encode_sorted(_logged_message(event) | added).decode()
     escaped = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], text)
     return f"{_datetime(event.at_ns, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"
 
@@ -272,7 +277,9 @@ def write_export(
                 target.commit()
         except OSError as error:
             raise write_error(path, error) from None
-    return Exported(written, gap_warning(meta))
+    is_cut = request.rows is not None and not request.is_complete
+    limit = "Only the newest matches are included; for the others, export all events." if is_cut else ""
+    return Exported(written, f"{limit} {gap_warning(meta)}".strip())
 
 
 def _count(reader: SourceReader, request: ExportRequest, job: Job) -> RecordingCounts:

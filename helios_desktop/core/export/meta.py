@@ -39,7 +39,7 @@ class ExportMeta:
     notes:          bookmarks and notes
     quality:        `merged_quality` since the recording began
     dropped_events: number of older events that are no longer kept
-    is_complete:    False if the export ended before the requested time
+    is_complete:    False if the export ended before the requested time, or has only the newest matches
     """
 
     cluster: str

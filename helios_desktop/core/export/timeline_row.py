@@ -10,7 +10,7 @@ from helios_desktop.core.model.change_text import change_text, subject_of
 from helios_desktop.core.model.event import Event, one_line, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.formatting import count_text, plain_numbers
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 
@@ -24,6 +24,7 @@ class TimelineRow(NamedTuple):
     nodes:     whom it is about; empty for the whole cluster
     event:     None if it has none, like a period without data
     is_inside: it is listed below an incident, or below a later repeat
+    earlier:   how many repeats are folded into it
     """
 
     at_ns: int
@@ -34,6 +35,12 @@ class TimelineRow(NamedTuple):
     event: Event | None = None
     duration: str = ""
     is_inside: bool = False
+    earlier: int = 0
+
+    @property
+    def counted_text(self) -> str:
+        """Its text, with the number of repeats if it has any."""
+        return f"{self.text} ({count_text(self.earlier)} earlier)" if self.earlier else self.text
 
     @property
     def observer(self) -> str:
@@ -68,12 +75,12 @@ class TimelineRow(NamedTuple):
 
     def as_text(self, zone: tzinfo | None) -> str:
         """Return a line for the clipboard, without its end."""
-        parts = self.time(zone), one_line(self.subject), self.text, self.duration
+        parts = self.time(zone), one_line(self.subject), self.counted_text, self.duration
         return plain_numbers("  ".join(filter(None, parts)))
 
     def as_markdown(self, zone: tzinfo | None) -> str:
         """Return a line of the table that `MARKDOWN_HEADER` begins. Markup from a server is escaped."""
-        text = f"↳ {self.text}" if self.is_inside else self.text
+        text = f"↳ {self.text}" if self.is_inside else self.counted_text
         cells = self.time(zone), self.severity.name.lower(), one_line(self.subject), text, self.duration
         return "| " + " | ".join(_MARKUP.sub(r"\\\g<0>", plain_numbers(cell)) for cell in cells) + " |\n"
 

@@ -250,8 +250,9 @@ class GraphActions:
         lines = [table_line((f"Time ({zone})", *table.columns), separator)]
         for at_s, texts in table.rows:
             at_ns = round(at_s * NS)
+            values = (float(text) if text else "" for text in texts)
             lines.append(
-                table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times, digits=3)}", *texts), separator)
+                table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times, digits=3)}", *values), separator)
             )
         return plain_numbers("".join(lines))
 

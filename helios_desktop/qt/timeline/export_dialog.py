@@ -58,11 +58,12 @@ _COLUMNS: Final = ("time", "node", "summary")
 
 
 class ExportScope(NamedTuple):
-    """A choice of events, with its name. With `rows`, exactly these are exported."""
+    """A choice of events, with its name. With `rows`, exactly these are exported, which may not be all matches."""
 
     name: str
     event_filter: EventFilter
     rows: Sequence[TimelineRow] | None = None
+    is_complete: bool = True
 
 
 class ExportDialog(WritingDialog):
@@ -190,7 +191,8 @@ class ExportDialog(WritingDialog):
             self.preview.setPlainText("Nothing to export: no events match the filter.")
 
     def _request(self) -> ExportRequest:
-        return ExportRequest(self.format, time.time_ns(), self.scope.event_filter, self.zone, rows=self.scope.rows)
+        scope = self.scope
+        return ExportRequest(self.format, time.time_ns(), scope.event_filter, self.zone, scope.is_complete, scope.rows)
 
     async def _lines(self, request: ExportRequest, limit: int) -> Sequence[str]:
         read = partial(first_lines, source_of(self._source), request, limit)

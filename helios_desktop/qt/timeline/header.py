@@ -5,8 +5,8 @@ from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
-from PySide6.QtCore import QPoint, QStringListModel, Qt, QTimer, Signal
-from PySide6.QtGui import QFocusEvent, QFont, QResizeEvent
+from PySide6.QtCore import QEvent, QPoint, QStringListModel, Qt, QTimer, Signal
+from PySide6.QtGui import QFocusEvent, QFont, QKeyEvent, QResizeEvent
 from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QMenu, QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
@@ -40,6 +40,18 @@ class _FilterField(SearchField):
     """Reports when the focus leaves it, since it is hidden then if it is empty."""
 
     blurred = Signal()
+
+    def event(self, event: QEvent) -> bool:
+        # On X11, Qt would take these shortcuts of the window for editing, as in Emacs.
+        if (
+            isinstance(event, QKeyEvent)
+            and event.type() is QEvent.Type.ShortcutOverride
+            and event.modifiers() == Qt.KeyboardModifier.ControlModifier
+            and event.key() in (Qt.Key.Key_E, Qt.Key.Key_K)
+        ):
+            event.ignore()
+            return False
+        return super().event(event)
 
     def focusOutEvent(self, event: QFocusEvent) -> None:
         super().focusOutEvent(event)

@@ -99,7 +99,14 @@ class Entry:
         kind = self.key[0] if self.event is None else self.event.type
         text, nodes = f"{one_line(self.strong)} {self.quiet}".strip(), tuple(sorted(self.nodes - {""}))
         return TimelineRow(
-            self.since_ns, self.severity, nodes, kind, text, self.event, entry_duration_text(self, now_ns)
+            self.since_ns,
+            self.severity,
+            nodes,
+            kind,
+            text,
+            self.event,
+            entry_duration_text(self, now_ns),
+            earlier=self.earlier,
         )
 
     def overlaps(self, event_filter: EventFilter) -> bool:

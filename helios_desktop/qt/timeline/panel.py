@@ -152,7 +152,10 @@ class TimelinePanel(QWidget):
 
     def _scopes(self) -> list[ExportScope]:
         """Return what can be exported, the most specific first."""
-        scopes = [ExportScope("The rows shown", self._filter(), self.incident_list.rows())]
+        rows = self.incident_list.rows()
+        is_cut = self.header.tab is Tab.ALL and (len(rows) >= MAX_MESSAGES or self.incidents.messages.is_searching)
+        name = f"The rows shown, only the newest {count_text(len(rows))}" if is_cut else "The rows shown"
+        scopes = [ExportScope(name, self._filter(), rows, is_complete=not is_cut)]
         visible = self.visible_ns()
         if visible is not None:
             scopes.append(self._period_scope("All events in the visible range", visible))

@@ -197,9 +197,14 @@ def row_of(*widgets: QWidget) -> QLayout:
 
 
 def default_path(source: ClusterSource, suffix: str) -> Path:
-    """Return a path in the user's documents, named after the cluster and the shown time."""
+    """Return an unused path in the user's documents, named after the cluster and the shown time."""
     documents = Path(QStandardPaths.writableLocation(QStandardPaths.StandardLocation.DocumentsLocation))
     folder = documents if documents.is_dir() else Path.home()
     name = _NOT_IN_NAMES.sub("-", source.config.name).strip("-.") or "helios"
     at = moment(source.now_ns(), TimeStyle.LOCAL)
-    return folder / f"{name}-{at:%Y-%m-%d-%H%M}{suffix}"
+    stem = first = f"{name}-{at:%Y-%m-%d-%H%M}"
+    number = 1
+    while any(folder.glob(f"{stem}.*")):  # any suffix, because it changes with the format
+        number += 1
+        stem = f"{first}-{number}"
+    return folder / f"{stem}{suffix}"

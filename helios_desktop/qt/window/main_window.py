@@ -225,6 +225,7 @@ class MainWindow(QMainWindow):
 
     def show_incident(self, incident: Incident) -> None:
         """Show an incident of the shown cluster or recording. Parts of the window emit `view.incident_requested`."""
+        self.panels.selected = None  # the replay of the incident would select it again
         self.incidents.show(incident)
         self._mark_incidents_seen()
 

@@ -11,10 +11,11 @@ from hypothesis import strategies as st
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.export.event_source import EVERYTHING, EventSource, source_of
 from helios_desktop.core.export.meta import meta_record, read_meta
+from helios_desktop.core.export.timeline_row import row_of_event
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.search import BATCH, RecordingCounts
 from helios_desktop.core.model.event import Event
-from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
+from helios_desktop.core.model.event_filter import EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import (
     Cause,
@@ -61,7 +62,7 @@ def passes(event_filter: EventFilter, event: Event) -> bool:
         event_filter.matches_type(event.type)
         and event_filter.matches_names(event.node, event.observer)
         and event_filter.matches_time(event.at_ns)
-        and matches_event(TextMatcher(event_filter), event)
+        and row_of_event(event, {}).matches(EVERYTHING, TextMatcher(event_filter), event.observation.text)
     )
 
 
@@ -94,7 +95,7 @@ FILTERS = st.builds(
     EventFilter,
     types=st.none() | st.frozensets(st.sampled_from(["status", "leader_change", "term_change", "absent"])),
     hidden_types=st.frozensets(st.sampled_from(["status", "leader_change"])),
-    text=st.sampled_from(["", "node2", "leader node1", "term 6", "nowhere"]),
+    text=st.sampled_from(["", "node2", "leader node1", "term 6", "became leader", "nowhere"]),
     pattern=st.sampled_from(["", "term [67]", "node[12] leads", "^$"]),
     severities=st.none() | st.frozensets(st.sampled_from(list(Severity))),
     nodes=st.none() | st.frozensets(st.sampled_from(["node1", "node2", ""])),

@@ -13,7 +13,7 @@ from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story
-from tests.qt.timeline.test_incidents import incident
+from tests.qt.timeline.test_incidents import change, incident
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -69,3 +69,16 @@ async def test_time_under_the_pointer_is_marked_in_graphs_and_list(window: MainW
     charts.pointed.emit(charts.pointed_ns)
     painted = [rows._painted(newest.siblingAtRow(row)) for row in range(timeline.incidents.rowCount())]
     assert sum(row is not None and row.is_pointed for row in painted) == 1
+
+
+async def test_highlight_leaves_a_step_for_the_incident_that_is_opened(window: MainWindow, live: Story) -> None:
+    panels, other = window.panels, incident(60, until_s=61)
+    model, rows = panels.timeline.incidents, panels.timeline.incident_list
+    panels.timeline.header.choose_tab(Tab.INCIDENTS)
+    live.monitor.log.extend([change(11, "a"), incident(10, until_s=12), other])
+    window.pacer.refresh()
+    rows.setCurrentIndex(model.index(0, 0, model.index(1, 0)))
+    assert panels.selected is not None
+    window.view.incident_requested.emit(other.body)
+    panels.show_monitor(None, panels.selected)  # as when the replay of the incident has opened
+    assert model.incident_at(rows.currentIndex()) == other.body

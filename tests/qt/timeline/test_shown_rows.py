@@ -1,16 +1,20 @@
 """What the timeline shows can be found and exported."""
 
 import csv
+import json
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from msgspec.structs import replace
+from PySide6.QtCore import QEvent, QStandardPaths, Qt
+from PySide6.QtGui import QKeyEvent
 from pytestqt.qtbot import QtBot
 
-from helios_desktop.core.export.event_source import source_of
-from helios_desktop.core.export.events_file import ExportRequest, Format, write_export
+from helios_desktop.core.export.csv_columns import table_line
+from helios_desktop.core.export.event_source import EventSource, source_of
+from helios_desktop.core.export.events_file import ExportRequest, Format, row_line, write_export
 from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage, Votes
@@ -18,6 +22,10 @@ from helios_desktop.core.model.messages import ServerError, StateChange
 from helios_desktop.qt.timeline import row_delegate
 from helios_desktop.qt.timeline.filter_text import parse_filter
 from helios_desktop.qt.timeline.header import Tab
+from helios_desktop.qt.timeline.messages import MAX_MESSAGES
+from helios_desktop.qt.widgets.writing_dialog import default_path
+from tests.qt.recorded import Recording
+from tests.qt.timeline.test_export_dialog import settled
 from tests.qt.timeline.test_incidents import NS, Incidents, event, incident, snapshot
 
 
@@ -33,16 +41,17 @@ def choices(at_s: int, node: str) -> list[Event]:
     ]
 
 
-def shown(timeline: Incidents) -> list[str]:
+def shown(timeline: Incidents, *, has_counts: bool = False) -> list[str]:
     texts, index = [], timeline.model.index(0, 0)
     while index.isValid():
-        texts.append(plain_numbers(index.data()))
+        count = index.data(Qt.ItemDataRole.AccessibleTextRole).rpartition(", ")[2]
+        texts.append(plain_numbers(index.data() + (f" ({count})" if has_counts and count.endswith("earlier") else "")))
         index = timeline.panel.incident_list.indexBelow(index)
     return texts
 
 
 def exported(timeline: Incidents, folder: Path, scope: int = 0) -> list[str]:
-    _name, chosen, rows = timeline.panel._scopes()[scope]
+    _name, chosen, rows, _is_complete = timeline.panel._scopes()[scope]
     path, request = folder / "a.csv", ExportRequest(Format.CSV, 0, chosen, rows=rows)
     write_export(path, source_of(timeline.source), request, progress=lambda _done: None, is_cancelled=lambda: False)
     records = list(csv.DictReader(path.read_text("utf-8-sig").splitlines()))
@@ -62,14 +71,14 @@ def test_each_word_finds_its_row_and_the_export_has_the_rows_shown(
     timeline = Incidents(qtbot)
     timeline.panel.header.choose_tab(tab)
     timeline.add(*(choices(3 * at, node)[kind] for at, (kind, node) in enumerate(steps, 1)))
-    assert exported(timeline, tmp_path) == shown(timeline)
+    assert exported(timeline, tmp_path) == shown(timeline, has_counts=True)
     timeline.panel.incident_list.expandAll()
     texts = [text.rstrip(".") for text in shown(timeline)]
     for word in sorted({word for text in texts for word in text.split()}):
         timeline.panel.header.choose(parse_filter(word))
         timeline.panel.incident_list.expandAll()
         assert {text.rstrip(".") for text in shown(timeline)} >= {text for text in texts if word in text.split()}
-        assert exported(timeline, tmp_path) == shown(timeline)
+        assert exported(timeline, tmp_path) == shown(timeline, has_counts=True)
     timeline.panel.header.choose(parse_filter("absent"))
     assert shown(timeline) == []
 
@@ -107,3 +116,57 @@ def test_long_title_is_cut_before_the_impact_on_writes(qtbot: QtBot, monkeypatch
     timeline.add(incident(10, "long-name" * 20, until_s=20))
     timeline.panel.grab()
     assert drawn[drawn.index("Writes continued.") - 1].endswith("…")
+
+
+def test_export_finds_the_words_shown_in_the_journal_and_in_memory(tmp_path: Path) -> None:
+    recording = Recording(tmp_path / "a.journal")
+    recording.add(replace(one, evidence=(one.observation,)) for one in choices(1, "node1")[1:3])
+    recording.close()
+    with EventSource(recording.path, choices(2, "node2"), 3).open(parse_filter("became leader")) as reader:
+        assert [one.node for block in reader.events() for one in block] == ["node1", "node2"]
+        assert list(reader.count_events())[-1].total == list(reader.count_observations())[-1].total == 2
+
+
+def test_folded_row_keeps_its_count(qtbot: QtBot) -> None:
+    timeline = Incidents(qtbot)
+    timeline.panel.header.choose_tab(Tab.TIMELINE)
+    timeline.add(*(snapshot(at_s, "node1") for at_s in range(5)))
+    row = timeline.panel.incident_list.rows()[0]
+    assert all("(4 earlier)" in row_line(row, kind, None) for kind in (Format.CSV, Format.MARKDOWN, Format.EVENTS))
+    assert '"earlier":4' in row_line(row, Format.LOG, None)
+
+
+@pytest.mark.parametrize("is_cut", [False, True])
+async def test_export_says_whether_the_rows_were_limited(qtbot: QtBot, tmp_path: Path, is_cut: bool) -> None:
+    timeline, path = Incidents(qtbot), tmp_path / "a.jsonl"
+    timeline.panel.header.choose_tab(Tab.ALL)
+    timeline.add(*(snapshot(at_s, "node1") for at_s in range(MAX_MESSAGES + 1 if is_cut else 3)))
+    dialog = timeline.panel.open_export()
+    assert dialog is not None
+    dialog.formats.show_value(Format.EVENTS)
+    said = await dialog._write_chosen()(path, lambda _done: None, lambda: False)
+    assert ("newest" in said, "newest" in dialog.scope.name) == (is_cut, is_cut)
+    assert json.loads(path.read_text().splitlines()[0])["complete"] is not is_cut
+    dialog.reject()
+    await settled()
+
+
+@pytest.mark.parametrize("key", [Qt.Key.Key_E, Qt.Key.Key_K, Qt.Key.Key_A])
+def test_filter_leaves_export_and_search_keys_to_the_window(qtbot: QtBot, key: Qt.Key) -> None:
+    timeline = Incidents(qtbot)
+    asked = QKeyEvent(QEvent.Type.ShortcutOverride, key, Qt.KeyboardModifier.ControlModifier)
+    asked.accept()  # as on X11, whichever platform runs the test
+    timeline.panel.header.search.event(asked)
+    assert asked.isAccepted() is (key is Qt.Key.Key_A)
+
+
+def test_default_name_is_unused_in_any_format(qtbot: QtBot, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(QStandardPaths, "writableLocation", lambda _kind: str(tmp_path))
+    timeline = Incidents(qtbot)
+    for _export in range(3):
+        default_path(timeline.source, ".csv").with_suffix(".md").touch()
+    assert len(list(tmp_path.glob("*.md"))) == 3
+
+
+def test_negative_number_is_no_formula_but_such_a_text_is() -> None:
+    assert table_line((-1.5, "-1.5", "")) == "-1.5,'-1.5,\r\n"
