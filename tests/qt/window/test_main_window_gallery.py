@@ -12,9 +12,10 @@ from typing import Final
 
 import pytest
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QSplitter, (
+from PySide6.QtWidgets import (
     QApplication,
     QDialog,
+    QSplitter,
     QWidget,
 )
 from pytestqt.qtbot import QtBot
