@@ -60,9 +60,12 @@ class Legend:
         lines = sorted(
             graph.all_lines, key=lambda line: (line.line.name != graph.isolated, line.has_ended, -line.last[1])
         )
-        # A name can be clicked, so it must not move with its value.
         lines = sorted(lines[: int(area.height() // self._step + 1) * has_names], key=lambda line: line.line.name)
-        self.names = [(line, area.top() + 4 + row * self._step) for row, line in enumerate(lines)]
+        wanted = [area.top()] * len(lines)  # a name can be clicked, so it must not change places with another
+        if any(line.line.key.is_bound for line in lines):  # these never cross, and only their place tells them apart
+            lines.sort(key=lambda line: -line.last[1])
+            wanted = [area.bottom() - area.height() * min(1, graph.axis.share(line.last[1])) for line in lines]
+        self.names = list(zip(lines, spread(wanted, self._step, area.top() + 4, area.bottom() - 4), strict=True))
         self.is_title_cut = measure_text(graph.definition.title, look.measures.body) > self._title_room()
 
     def name_at(self, at: QPointF) -> str | None:

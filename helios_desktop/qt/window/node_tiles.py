@@ -145,7 +145,7 @@ class NodeTile(RowButton):
         first, *rest = parts if parts and not tile.values else (SEPARATOR.join(parts),)
         for label, line in zip(self._causes, (first, SEPARATOR.join(rest)), strict=True):
             label.display(line, ink if fill else quiet, measures.body)
-            label.setVisible(is_tall and bool(line))
+            label.setVisible(is_tall and bool(line or not tile.values))  # two rows keep the titles in one line
         self._below.setContentsMargins(self._symbol.width() + _GAP, 6 * (is_tall and not (parts and tile.values)), 0, 0)
         self._show_values(measures, tile.values if is_tall else (), ink, faint)
 
