@@ -116,7 +116,8 @@ def member_rows(moment: Moment, width: int, max_rows: int) -> list[Content]:
     members = moment.members
     if len(members) > max_rows:  # trouble and the leader are the last to be left out
         ranked = sorted(
-            members, key=lambda one: (not one.is_lost, not moment.has_problem(one), one.role is not Role.LEADER)
+            members,
+            key=lambda member: (not member.is_lost, not moment.has_problem(member), member.role is not Role.LEADER),
         )
         members = [member for member in members if member in ranked[: max_rows - 1]]
     names = name_width(moment, width)

@@ -32,11 +32,11 @@ class DateAxis(pg.DateAxisItem):
     """Writes times like the rest of the window."""
 
     def __init__(self, box: pg.ViewBox) -> None:
-        super().__init__(pen=pg.mkPen(None), maxTickLength=0)  # type: ignore[no-untyped-call]
+        super().__init__(pen=pg.mkPen(None), maxTickLength=0)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.zoomLevels: Any = {longest_s: ZoomLevel([step], _ROOM) for longest_s, step in _STEPS.items()}
         self._times, self._now_s = TimeStyle.UTC, 0.0
         self._covered: Sequence[QRectF] = ()
-        self.linkToView(box)  # type: ignore[no-untyped-call]
+        self.linkToView(box)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         box.scene().addItem(self)
 
     def draw(self, area: QRectF, look: Look, now_ns: int) -> None:
@@ -44,8 +44,8 @@ class DateAxis(pg.DateAxisItem):
         self._times, self._now_s, font = look.times, now_ns / NS, ui_font(look.measures.axis)
         self.utcOffset = None if look.times is TimeStyle.LOCAL else 0
         offset = max(0, round(area.height() - QFontMetrics(font).height()) // 2)
-        self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]
-        self.setTextPen(look.theme.text_tertiary)  # type: ignore[no-untyped-call]
+        self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
+        self.setTextPen(look.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setHeight(max(round(area.height()), QFontMetrics(font).height()))
         self.setGeometry(area)
 
@@ -57,7 +57,7 @@ class DateAxis(pg.DateAxisItem):
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
         """Return each step in seconds with its round times, or with round ages."""
         origin_s = self._now_s if self._times is TimeStyle.RELATIVE else 0
-        levels = super().tickValues(first_s - origin_s, last_s - origin_s, size)  # type: ignore[no-untyped-call]
+        levels = super().tickValues(first_s - origin_s, last_s - origin_s, size)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         return [(step_s, [origin_s + at_s for at_s in ticks]) for step_s, ticks in levels]
 
     def tickStrings(self, values: Sequence[float], _scale: float, spacing: float) -> list[str]:
@@ -67,14 +67,14 @@ class DateAxis(pg.DateAxisItem):
     def drawPicture(self, painter: QPainter, line: Any, _ticks: Any, labels: Any) -> None:
         """Draw the labels that are not covered."""
         free = [label for label in labels if not any(map(label[0].intersects, self._covered))]
-        super().drawPicture(painter, line, [], free)  # type: ignore[no-untyped-call]
+        super().drawPicture(painter, line, [], free)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
 
 
 class TimeView(pg.GraphicsView):
     """A transparent view whose `box` has seconds since the epoch as its x. Its parent handles the mouse."""
 
     def __init__(self, parent: QWidget | None) -> None:
-        super().__init__(parent, background=None)  # type: ignore[no-untyped-call]
+        super().__init__(parent, background=None)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         for part in (self, self.viewport()):
             part.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
