@@ -1,4 +1,4 @@
-"""Limits repainting: at most thirty times per second, and never what is not visible."""
+"""Limits repainting: at most ten times per second, and never what is not visible."""
 
 import logging
 import sys
@@ -13,7 +13,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.observation import Kind, Observation
 
-FRAME_MS: Final = 33
+FRAME_MS: Final = 100
 QUIET_MS: Final = 200
 COALESCE_MS: Final = 80
 """After this time without messages, wait a moment for others, and draw them together."""

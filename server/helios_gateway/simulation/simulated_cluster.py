@@ -55,7 +55,7 @@ from helios_gateway.simulation.engine.reports import (
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.response_bodies import WallNs
 
-TICK_S: Final = 0.02
+TICK_S: Final = 0.1
 _MAX_TICK_S: Final = 0.5
 """After a longer stall, the simulation does not catch up."""
 _STEP_SLICE_S: Final = 1.0

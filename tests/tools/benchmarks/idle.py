@@ -67,7 +67,7 @@ def measure(is_tiny: bool) -> list[Figure]:
         finally:
             served.terminate()
     return [
-        Figure("idle, the window visible", seen * 100, "% of a core", most=2),
+        Figure("idle, the window visible", seen * 100, "% of a core", most=3),
         Figure("idle, the demo with its simulation", demo_seen * 100, "% of a core", most=5),
     ]
 

@@ -1,8 +1,7 @@
-"""The server process of row 3: one WebSocket over which messages come as fast as they are read, or at a pace.
+"""The server process of row 3: one WebSocket over which messages come at a given rate.
 
 Nothing of ours and nothing of aiohttp's is in it, so that it is never what one waits for. Its port goes to stdout;
-`go N` on stdin makes and sends N messages of the guide's mix, `go N RATE` so many of them a second; then a line `sent`
-prints in how many seconds.
+`go N RATE` on stdin sends N messages of the guide's mix, RATE per second; then a line `sent` says in how many seconds.
 """
 
 import base64
@@ -14,7 +13,6 @@ import time
 
 GUID = b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"  # RFC 6455 §1.3
 TIMESTAMP = "2024-01-15T10:30:00Z"
-AT_ONCE = 500
 SENDS_A_SECOND = 100
 
 
@@ -87,16 +85,15 @@ def main() -> None:
             connection.sendall(frame(guide_message(0)))
             for line in sys.stdin:
                 asked = time.monotonic()
-                count, *rate = (int(word) for word in line.removeprefix("go ").split())
-                at_once = rate[0] // SENDS_A_SECOND if rate else AT_ONCE
+                count, rate = (int(word) for word in line.removeprefix("go ").split())
+                at_once = rate // SENDS_A_SECOND
                 chunks = [
                     b"".join(frame(guide_message(number)) for number in range(begin, min(begin + at_once, count)))
                     for begin in range(0, count, at_once)
                 ]
                 begun = time.monotonic()
                 for number, chunk in enumerate(chunks):
-                    if rate:
-                        time.sleep(max(0.0, begun + number / SENDS_A_SECOND - time.monotonic()))
+                    time.sleep(max(0.0, begun + number / SENDS_A_SECOND - time.monotonic()))
                     connection.sendall(chunk)
                 print(f"sent {time.monotonic() - asked:.3f}", flush=True)
 

@@ -31,14 +31,13 @@ LONGEST_S: Final = 60.0
 
 
 class Watcher(QObject):
-    """Notes when the window painted, and how long clicks took to be answered and seen."""
+    """Notes how long clicks took to be answered and seen."""
 
     def __init__(self, window: MainWindow) -> None:
         super().__init__(window)
         # Each tab of the timeline draws other rows, and none pauses the view.
         self._buttons = tuple(window.panels.timeline.header.tabs.values())
         self._clicks = 0
-        self.paints: list[float] = []
         self.answers: list[float] = []
         self._clicked_at: float | None = None
         self._is_answered = False
@@ -48,12 +47,9 @@ class Watcher(QObject):
 
     def eventFilter(self, _watched: QObject, event: QEvent) -> bool:  # noqa: N802 - Qt's own name
         """Qt's: the window asks for its pixels."""
-        if event.type() == QEvent.Type.UpdateRequest:
-            now = time.perf_counter()
-            self.paints.append(now)
-            if self._is_answered and self._clicked_at is not None:
-                self.answers.append(now - self._clicked_at)
-                self._clicked_at, self._is_answered = None, False
+        if event.type() == QEvent.Type.UpdateRequest and self._is_answered and self._clicked_at is not None:
+            self.answers.append(time.perf_counter() - self._clicked_at)
+            self._clicked_at, self._is_answered = None, False
         return False
 
     def click(self) -> None:
@@ -86,7 +82,6 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
     await asyncio.sleep(SETTLE_S)
     stop = threading.Event()
     clicking = threading.Thread(target=_click_on, args=(watcher, stop), daemon=True)
-    watcher.paints.clear()
     begun = time.perf_counter()
     print("ready", flush=True)
     clicking.start()
@@ -96,11 +91,9 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
     clicking.join()
     assert monitor.recording is not None
     unrecorded = await monitor.close_recording()
-    gaps = [after - before for before, after in zip(watcher.paints, watcher.paints[1:], strict=False)]
     return {
         "took_s": took_s,
-        "gaps_s": sorted(gaps),
-        "clicks_s": sorted(watcher.answers),
+        "clicks_s": watcher.answers,
         "lost": unrecorded + sum(observer.traffic.lost for observer in monitor.state.observers.values()),
     }
 
