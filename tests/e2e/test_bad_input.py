@@ -29,6 +29,7 @@ def sentence_of(done: subprocess.CompletedProcess[str], code: int) -> str:
     return line
 
 
+@pytest.mark.slow
 def test_unknown_host(shell: Shell) -> None:
     shell.environment = ADMIN
     done = shell.run("tail", "https://no-such-host.invalid:8443", "--user", "admin")

@@ -91,6 +91,7 @@ async def test_time_range_has_the_incidents_that_overlap_it(observations: list[O
     assert "node3" in line
 
 
+@pytest.mark.slow
 async def test_part_of_a_recording_has_the_incidents_that_began_before_it(
     observations: list[Observation], tmp_path: Path
 ) -> None:
@@ -124,6 +125,7 @@ async def test_time_without_reports_does_not_lengthen_an_incident(tmp_path: Path
     assert 20 <= record["duration_s"] < 60
 
 
+@pytest.mark.slow
 async def test_reanalyze_needs_only_the_observations(observations: list[Observation], tmp_path: Path) -> None:
     path = tmp_path / "a.helios"
     write_journal(path, observations)

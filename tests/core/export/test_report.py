@@ -228,6 +228,7 @@ def test_missing_data_is_part_of_the_story(tmp_path: Path) -> None:
     assert any(bar.startswith("leader, term 4, 08:37:00") for bar in lanes(page))
 
 
+@pytest.mark.slow
 def test_report_continues_with_the_checkpoint_after_a_write_error(tmp_path: Path) -> None:
     scene = three_live()
     play_seconds(scene, 30)

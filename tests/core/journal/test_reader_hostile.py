@@ -122,12 +122,14 @@ def test_query_of_pages_that_refer_to_each_other_ends(recording: Path, table: st
         reader.connection.execute(f"SELECT sum(rowid) FROM {table}").fetchone()  # noqa: S608 - ours
 
 
+@pytest.mark.slow
 def test_checkpoint_that_inflates_to_a_gigabyte_is_ignored(whole: Path, recording: Path) -> None:
     hostile.inflating("checkpoint", "state", recording)
     with JournalReader(whole) as reader, JournalReader(recording) as changed:
         assert position_at(changed, 100).projection.state == position_at(reader, 100).projection.state
 
 
+@pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize("name", [name for name in hostile.CONTENTS if "observations" in name or "MiB" in name])
 def test_chunk_that_inflates_too_much_is_damage(recording: Path, name: str) -> None:
     hostile.CONTENTS[name](recording)
@@ -144,6 +146,7 @@ def test_rebuild_of_a_hostile_recording_ends(recording: Path, tmp_path: Path, na
     assert {path.name for path in tmp_path.iterdir()} <= {"a.helios", "new.helios"}
 
 
+@pytest.mark.slow(keep_every=5)
 @pytest.mark.parametrize("wrong", WRONG_VALUES)
 def test_wrong_values_are_damage(recording: Path, wrong: str) -> None:
     column, _blank, value = wrong.partition(" ")

@@ -69,6 +69,7 @@ def create(tmp_path: Path) -> Iterator[Callable[[int], SharingJournal]]:
         yield create
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("flood", [15, 45])
 def test_flooding_cluster_neither_erases_nor_stops_the_recordings_of_others(
     create: Callable[[int], SharingJournal], flood: int, tmp_path: Path

@@ -89,6 +89,7 @@ async def test_an_intact_recording_is_opened_directly(recording: Path, opener: O
     assert content_of(recording) == before
 
 
+@pytest.mark.slow
 async def test_damaged_observations_are_an_error_and_the_file_is_unchanged(recording: Path, opener: Opener) -> None:
     damage_page_of(recording, "chunk", is_root=False)
     content = content_of(recording)

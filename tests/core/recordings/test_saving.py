@@ -218,6 +218,7 @@ def test_gaps_from_retention_are_saved(retained: Path, tmp_path: Path) -> None:
             assert state_after(target, seq) == state_after(path, seq)
 
 
+@pytest.mark.slow
 def test_journal_can_be_saved_while_recording(tmp_path: Path) -> None:
     path = tmp_path / "prod.journal"
     record(path, FIRST_LIFE)

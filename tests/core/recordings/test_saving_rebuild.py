@@ -56,6 +56,7 @@ def test_recording_of_an_older_fold_version_is_detected_and_rebuilt(whole: Path,
     assert kept_in(target) == kept_in(whole)
 
 
+@pytest.mark.slow
 def test_truncated_recording_is_refused(whole: Path, tmp_path: Path) -> None:
     damaged = tmp_path / "damaged.helios"
     damaged.write_bytes(whole.read_bytes()[: whole.stat().st_size // 2])
@@ -76,6 +77,7 @@ def test_file_that_is_not_a_recording_is_refused(tmp_path: Path) -> None:
     assert [path.name for path in tmp_path.iterdir()] == ["letter.helios"]
 
 
+@pytest.mark.slow
 def test_rebuild_reports_progress_and_can_be_cancelled(whole: Path, tmp_path: Path) -> None:
     source, steps = tmp_path / "source.helios", list[float]()
     source.write_bytes(whole.read_bytes())

@@ -193,7 +193,7 @@ async def test_ipv4_address_in_brackets_is_watched() -> None:
     assert check(observations).nodes["n2"].address == members["n2"].name == "127.0.0.1:2"
 
 
-@pytest.mark.slow(keep_every=4)
+@pytest.mark.slow
 @pytest.mark.parametrize("source", [STATUS, MEMBER_LIST, METRICS, CERTIFICATE, DATA_HASH])
 async def test_reader_accepts_any_text(source: str) -> None:
     usual, _members = await observe([USUAL])

@@ -109,6 +109,7 @@ async def test_settings_say_why_this_desktop_shows_no_notifications(desk: Desk) 
     assert "No notification service." in [label.text() for label in labels if label.isVisible()]
 
 
+@pytest.mark.slow
 async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) -> None:
     story = await journal(tmp_path / "demo.journal")
     path = await written(story, until)

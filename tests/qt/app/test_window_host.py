@@ -83,6 +83,7 @@ async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, set
     assert settings.value("geometry") is not None
 
 
+@pytest.mark.slow
 async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_recording(
     host: WindowHost, settings: QSettings, until: Until
 ) -> None:
@@ -93,6 +94,7 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
     assert recent_recordings(settings) == ()
 
 
+@pytest.mark.slow
 async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     host: WindowHost, program: Program, until: Until
 ) -> None:
@@ -135,6 +137,7 @@ async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, mo
     assert isinstance(host.window.shown, Replay)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reanalyzes", [False, True])
 async def test_cancelled_opening_is_no_error(
     host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reanalyzes: bool

@@ -95,6 +95,7 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, st
     assert (note.at_ns, note.event, note.text) == (story.monitor.log[number].at_ns, number, "Here\nit began")
 
 
+@pytest.mark.slow
 async def test_b_bookmarks_the_selected_range_of_the_history_bar(
     window: MainWindow, story: Story, until: Until
 ) -> None:
@@ -161,6 +162,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     assert "No bookmarks yet" in notes.whole.text()
 
 
+@pytest.mark.slow
 async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, story: Story, until: Until) -> None:
     await noted(window, "here", until)
     strip = window.history_controller.history

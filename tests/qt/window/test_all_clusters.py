@@ -83,6 +83,7 @@ async def test_same_command_leads_back(window: MainWindow) -> None:
     assert window.pages.currentWidget() is window.panels
 
 
+@pytest.mark.slow
 async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
     window: MainWindow, host: FakeHost, tmp_path: Path
 ) -> None:
@@ -115,6 +116,7 @@ async def test_space_does_not_pause_a_cluster_behind_the_page_with_all_clusters(
     assert not window.view.is_paused
 
 
+@pytest.mark.slow(keep_every=4)
 @pytest.mark.parametrize(("environment", "is_filled"), [("prod", True), ("PRD", True), ("LIVE", True), ("DEV", False)])
 async def test_production_label_is_filled_on_a_card(
     window: MainWindow, host: FakeHost, monkeypatch: pytest.MonkeyPatch, environment: str, is_filled: bool

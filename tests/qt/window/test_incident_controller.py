@@ -227,6 +227,7 @@ async def test_new_incident_is_listed_while_a_past_one_is_shown(
     assert window.view.is_past_incident
 
 
+@pytest.mark.slow
 async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:
     made, incident = await cut_off(None)
     window.show_monitor(made.story.monitor)

@@ -542,24 +542,17 @@ async def test_search_for_report_lists_the_incident_report_first(watching: MainW
     assert [title for title in titles if "report" in title] == ["Incident report…"]
 
 
-@pytest.mark.parametrize(
-    ("typed", "title"),
-    [
-        ("pause", "Pause"),
-        ("freeze", "Pause"),
-        ("diff", "Show incidents"),
-        ("dark", "Dark"),
-        ("quorum", "Explain cluster health"),
-        ("down", "Explain cluster health"),
-        ("heartbeat", "Explain cluster health"),
-        ("partition", "Explain cluster health"),
-        ("split brain", "Explain cluster health"),
-        ("election", "Next incident"),
-    ],
-)
-async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow, typed: str, title: str) -> None:
+async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow) -> None:
     palette = watching.command_controller.palette
     palette.open()
-    palette.field.setText(typed)
-    found = next(filter(None, (palette.model.entry(row) for row in range(palette.model.rowCount()))))
-    assert found.title == title
+    for title, words in {
+        "Pause": ("pause", "freeze"),
+        "Show incidents": ("diff",),
+        "Dark": ("dark",),
+        "Explain cluster health": ("quorum", "down", "heartbeat", "partition", "split brain"),
+        "Next incident": ("election",),
+    }.items():
+        for word in words:
+            palette.field.setText(word)
+            found = next(filter(None, (palette.model.entry(row) for row in range(palette.model.rowCount()))))
+            assert found.title == title, word

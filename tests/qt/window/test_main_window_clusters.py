@@ -1,7 +1,5 @@
 """What belongs to one cluster stays there, and the palette and the menus find everything once."""
 
-import pytest
-
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.palette_entries import Titles, action_entries
 from helios_desktop.qt.window.main_window import MainWindow
@@ -24,18 +22,15 @@ async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: M
     assert (panels.timeline.header.filter, panels.timeline.header.search.text()) == (EventFilter(), "")
 
 
-@pytest.mark.parametrize(
-    ("word", "action"),
-    [
-        ("subscription", "subscriptions.show"),
-        ("uptime", "subscriptions.uptime"),
-        ("snapshot", "subscriptions.snapshot"),
-        ("metrics", "subscriptions.custom_metrics"),
-        ("peers", "subscriptions.peer_changes"),
-        ("errors", "events.errors"),
-    ],
-)
-async def test_palette_finds_the_words_of_the_guide(watching: MainWindow, word: str, action: str) -> None:
+async def test_palette_finds_the_words_of_the_guide(watching: MainWindow) -> None:
     entries = [entry for entry in action_entries(watching.commands) if not entry.disabled_reason]
-    found = Titles([(entry.title, entry.synonyms) for entry in entries]).find(word)
-    assert action in [entries[match.title_index].id for match in found[:3]]
+    titles = Titles([(entry.title, entry.synonyms) for entry in entries])
+    for word, action in {
+        "subscription": "subscriptions.show",
+        "uptime": "subscriptions.uptime",
+        "snapshot": "subscriptions.snapshot",
+        "metrics": "subscriptions.custom_metrics",
+        "peers": "subscriptions.peer_changes",
+        "errors": "events.errors",
+    }.items():
+        assert action in [entries[match.title_index].id for match in titles.find(word)[:3]], word

@@ -72,6 +72,7 @@ async def test_recording_with_damaged_metadata_is_shown(
     window.commands["recording.save"].trigger()
 
 
+@pytest.mark.slow
 async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_the_command(
     window: MainWindow, show: Open, until: Until, tmp_path: Path
 ) -> None:

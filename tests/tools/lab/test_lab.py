@@ -48,7 +48,7 @@ def test_nothing_false_is_said_about_a_recorded_fault(name: str) -> None:
     assert result.history.text(truth_lines(run.truth)) == text_file(path).read_text("utf-8"), CHANGED
 
 
-@pytest.mark.slow(keep_every=9)
+@pytest.mark.slow
 @pytest.mark.parametrize("name", RUNS)
 def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: str) -> None:
     run = read_run(RECORDINGS / f"{name}{SUFFIX}")

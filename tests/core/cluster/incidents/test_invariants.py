@@ -3,6 +3,7 @@
 from graphlib import TopologicalSorter
 from typing import Final
 
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 from msgspec.structs import replace
@@ -73,6 +74,7 @@ class Findings:
 CAUSES: Final = st.sampled_from([*LOSSES, *CRITICAL, "slow_disk", "crash_loop", "leader_change", "leaked_watchers"])
 
 
+@pytest.mark.slow
 @examples(40)
 @given(
     st.lists(st.tuples(st.sampled_from([1, 2, 5, 29, 31]), st.dictionaries(st.sampled_from("abc"), CAUSES)), max_size=8)

@@ -147,6 +147,7 @@ def recorded_stories(name: str) -> list[IncidentStory]:
     return [incident_story(one, replace(state, open_incidents=()), UTC, state.now_ns) for one in incidents]
 
 
+@pytest.mark.slow(keep_every=20)
 @pytest.mark.parametrize("name", FAULTS)
 def test_writes_are_not_said_to_have_continued_through_a_real_pause(name: str) -> None:
     truth = lab_incidents(name)[0]

@@ -52,6 +52,7 @@ def test_delay_ends_when_writes_wait_only_for_the_round_trips_from_before() -> N
     assert cluster.story == [("slow_replication", "", True)]
 
 
+@pytest.mark.slow(keep_every=3)
 @pytest.mark.parametrize(
     ("names", "values_ms"),
     [
