@@ -10,16 +10,18 @@ import numpy as np
 
 from helios_desktop.core.cluster.health.replication import IN_FLIGHT_LAG, SLOW_MS
 from helios_desktop.core.cluster.history.series import (
+    MEAN_VALID_S,
+    METRIC_KINDS,
     RANGE_STATS,
     ROUND_TRIP_VALID_S,
     Sampled,
     SeriesKey,
     SeriesKind,
     Stat,
-    catch_up_s,
     is_heartbeat,
     range_rpcs,
 )
+from helios_desktop.core.cluster.history.trends import catch_up_s
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.samples import FRESH_S, Array, value_at
@@ -34,7 +36,7 @@ from helios_desktop.core.model.formatting import (
     share_text,
     short_count_text,
 )
-from helios_desktop.core.model.messages import Metric
+from helios_desktop.core.model.messages import MEAN_OBSERVATIONS, Metric
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
@@ -76,6 +78,10 @@ class Quantity:
     tick: Callable[[float], str]
 
 
+def _seconds_text(seconds: float | None) -> str:
+    return latency_text(None if seconds is None else seconds * 1_000)
+
+
 LATENCIES: Final = Quantity("ms", latency_text, latency_text)
 RATES: Final = Quantity("/s", rate_text, rate_text)
 COUNTS: Final = Quantity("", amount_text, short_count_text)
@@ -84,6 +90,12 @@ _SIZES: Final = [
     Quantity(unit, partial(bytes_text, unit=unit), partial(bytes_text, unit=unit)) for unit in ("B", "B/s")
 ]
 _BY_UNIT: Final = {quantity.unit: quantity for quantity in (LATENCIES, RATES, COUNTS, SHARES, *_SIZES)}
+_BY_SUFFIX: Final = {
+    **dict.fromkeys(("seconds", "s"), Quantity("s", _seconds_text, _seconds_text)),
+    **dict.fromkeys(("milliseconds", "ms"), LATENCIES),
+    "bytes": _BY_UNIT["B"],
+}
+"""A custom metric declares its unit only by the end of its name."""
 
 
 @dataclass(frozen=True)
@@ -294,12 +306,14 @@ def _range_lines(rpc: str, _keys: Collection[SeriesKey], _state: ClusterState) -
 
 
 def metric_graphs(keys: Iterable[SeriesKey], state: ClusterState) -> list[GraphDefinition]:
-    """Return a graph per custom metric, explained by its `help`."""
+    """Return a graph per custom metric, explained by its `help`. The mean of a histogram replaces its count."""
     reports = (observer.report.metrics for observer in state.observers.values())
     metrics = {name: metric for report in reports if report for name, metric in report.value.metrics.items()}
+    found = dict.fromkeys((key.kind, key.name) for key in _keys(keys, *METRIC_KINDS))
     return [
         _metric(kind, name, metrics.get(name))
-        for kind, name in dict.fromkeys((key.kind, key.name) for key in _keys(keys, "counter", "gauge"))
+        for kind, name in found
+        if kind != "counter" or ("mean", name) not in found
     ]
 
 
@@ -308,16 +322,23 @@ def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefiniti
     # The kind is part of the key, so that it is the same in every cluster.
     key, lines = f"{METRIC}{kind}:{name}", partial(_by_observer, kind, name)
     quantity, explanation, caption = COUNTS, help_text, help_text
-    if metric is not None and metric.type in ("histogram", "summary"):
+    valid_s = FRESH_S
+    if kind == "mean":
+        quantity, valid_s = _BY_SUFFIX.get(name.rpartition("_")[2], COUNTS), MEAN_VALID_S
+        caption = f"Mean of the latest observations, at most {MEAN_OBSERVATIONS}"
+        explanation = f"{help_text}\n{caption}.".strip()
+    elif metric is not None and metric.is_distribution:
         # Under its own name, the rate of a histogram of durations would read like a duration.
         name, quantity = f"Count of {name}", RATES
-        caption = "Observations per second. The gateway does not send their values"
+        caption = "Observations per second. Their values are unknown"
         explanation = f"{help_text}\n{caption}.".strip()
     elif kind == "counter":
         how = "Shown as its increase per second."
         quantity, explanation = RATES, f"{help_text}\n{how}".strip()
         caption = f"{help_text.removesuffix('.')}: increase per second" if help_text else "Increase per second"
-    return GraphDefinition(key, name, quantity, lines, explanation, caption, topic=Topic.CUSTOM_METRICS)
+    return GraphDefinition(
+        key, name, quantity, lines, explanation, caption, topic=Topic.CUSTOM_METRICS, valid_s=valid_s
+    )
 
 
 def _by_observer(kind: SeriesKind, name: str, keys: Collection[SeriesKey], state: ClusterState) -> list[GraphLine]:

@@ -7,7 +7,8 @@ from typing import Final, NamedTuple
 import numpy as np
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.history.series import SUMMED_UP_S, Sampled, longest_gap_s
+from helios_desktop.core.cluster.history.series import Sampled
+from helios_desktop.core.cluster.history.trends import SUMMED_UP_S, longest_gap_s
 from helios_desktop.core.cluster.ingest.subscriptions import off_spans
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, RATES, GraphDefinition, GraphLine
@@ -193,7 +194,7 @@ class GraphRow:
         scale, end_s = self.data.scale, self.data.end_s
         if not self.lines or math.isinf(self.definition.valid_s):
             return
-        lines = [line.points for line in self.lines]
+        lines = [line.points for line in self.all_lines]  # an isolated line also pauses while its member leads
         gaps = times_without_data(lines, scale.since_ns / NS, end_s, scale.width_px, self.definition.valid_s)
         blind_ns = self.data.blind_ns
         if blind_ns is not None and (not gaps or gaps[-1][1] < end_s):

@@ -63,7 +63,9 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     value, note, name = max(latest)
     whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])
     is_highest = len(latest) > 1
-    if definition.key.startswith(METRIC):
+    if definition.key.startswith(f"{METRIC}mean:"):
+        text, note = definition.value_text(value), "mean"
+    elif definition.key.startswith(METRIC):
         is_highest = value != min(latest)[0]
         text = amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
     else:

@@ -53,4 +53,6 @@ def outage_bands(state: ClusterState, since_ns: int, until_ns: int) -> Iterator[
             first_ns = min(outage.began_ns[1], end_ns)
             what = outage.label + ("" if outage.is_proved else " seen")
             last_ns = min(max(outage.lasted_ns, first_ns), end_ns)
-            yield OutageBand(outage.began_ns[0], first_ns, last_ns, end_ns, f"{what}{outage.for_text}")
+            # Graphs are drawn less often than the panels, so a duration that still grows would differ from theirs.
+            text = what if outage.ended_ns is None else what + outage.for_text
+            yield OutageBand(outage.began_ns[0], first_ns, last_ns, end_ns, text)

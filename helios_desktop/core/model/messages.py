@@ -10,6 +10,7 @@ them is left out.
 All `*_ms` are milliseconds, `*_bytes` bytes; `*_index` and `term` start at 1, and 0 means none yet.
 """
 
+import math
 from typing import Annotated, Any, Final
 
 import msgspec
@@ -371,6 +372,9 @@ class Snapshot(Struct, frozen=True, gc=False, omit_defaults=True):
         }
 
 
+MEAN_OBSERVATIONS: Final = 100
+
+
 class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     """One custom metric. `type` is counter, gauge, histogram, or any other text that the server sends."""
 
@@ -383,6 +387,22 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     created_at: Text | None = None
     updated_at: Text | None = None
     observations: Annotated[tuple[float, ...], Meta(max_length=MAX_ITEMS)] | None = None
+
+    @property
+    def is_distribution(self) -> bool:
+        """Whether `value` is a number of observations, and not what the name says."""
+        return self.type in ("histogram", "summary")
+
+    @property
+    def mean(self) -> float | None:
+        """The mean of the latest observations, at most `MEAN_OBSERVATIONS`; None without a finite one."""
+        latest = (self.observations or ())[-MEAN_OBSERVATIONS:]
+        return sum(latest) / len(latest) if latest and math.isfinite(sum(latest)) else None
+
+    def summary(self, name: str) -> str:
+        """Return `queue 12`, or for a histogram `count of duration_seconds 12`."""
+        value = self.value if isinstance(self.value, int) else f"{self.value:g}"
+        return f"count of {name} {value}" if self.is_distribution else f"{name} {value}"
 
 
 class MetricsTable(Struct, frozen=True, gc=False, omit_defaults=True):
@@ -555,10 +575,7 @@ class CustomMetrics(Struct, frozen=True, gc=False):
     removed: tuple[str, ...] = ()
 
     def summary(self, _event_type: str) -> str:
-        shown = [
-            f"{name} {metric.value}" if isinstance(metric.value, int) else f"{name} {metric.value:g}"
-            for name, metric in list(self.metrics.items())[:4]
-        ]
+        shown = [metric.summary(name) for name, metric in list(self.metrics.items())[:4]]
         if len(self.metrics) > len(shown):
             shown.append(f"{len(self.metrics) - len(shown)} more")
         shown += [f"{name} removed" for name in self.removed[:4]]

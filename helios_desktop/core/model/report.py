@@ -448,6 +448,8 @@ class MemberReport(Struct, frozen=True, gc=False):
     uptime_history: Sourced[UptimeHistory] | None = None
     snapshot: Sourced[Snapshot] | None = None
     metrics: Sourced[CustomMetrics] | None = None
+    means: dict[str, float] | None = None
+    """`Metric.mean` by name, from the last message that had any."""
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
     conditions: tuple[ProvedCondition, ...] = ()

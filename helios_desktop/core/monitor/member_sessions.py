@@ -33,7 +33,7 @@ from helios_desktop.core.monitor.allowance import (
     journal_bytes,
 )
 from helios_desktop.core.monitor.known_members import KnownMembers
-from helios_desktop.core.monitor.polling import messages_to_poll
+from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
 from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
@@ -347,7 +347,7 @@ class MemberSessions:
         for name, session in self.gateways.items():
             observer = self._owner.state.observers.get(name)
             if observer is not None:
-                session.poll(messages_to_poll(self._owner.state, observer, now_ns))
+                session.poll(messages_to_poll(self._owner.state, observer, now_ns), histograms_of(observer))
 
 
 def internal_error(error: Exception, now_ns: int, pause_s: float) -> ConnectionChange:

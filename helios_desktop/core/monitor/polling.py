@@ -50,6 +50,12 @@ def messages_to_poll(state: ClusterState, observer: ObserverState, now_ns: int) 
     return frozenset(messages)
 
 
+def histograms_of(observer: ObserverState) -> tuple[str, ...]:
+    """Return the sorted names of a gateway's histograms that have observations."""
+    metrics = {} if observer.report.metrics is None else observer.report.metrics.value.metrics
+    return tuple(sorted(name for name, metric in metrics.items() if metric.type == "histogram" and metric.value))
+
+
 def _lost_ns(state: ClusterState) -> int:
     """Return when the leader changed, or the connection to its gateway was lost; 0 before the first leader."""
     span = state.leaderships[-1] if state.leaderships else None
@@ -71,4 +77,5 @@ def _must_poll(observer: ObserverState, topic: Topic, message: type[Body], now_n
     if observer.capabilities.pushes_changes or not stats.requested or observer.report.status is None:
         return False
     is_pushed = stats.last_seen_ns is not None and now_ns - stats.last_seen_ns <= PUSH_TIMEOUT_NS
-    return message is UptimeHistory or not is_pushed  # the history is never pushed, even if the uptime is
+    # The history and the values of a histogram are never pushed, even if their topic is.
+    return not is_pushed or message is UptimeHistory or (message is CustomMetrics and bool(histograms_of(observer)))

@@ -107,8 +107,8 @@ class GatewaySession(SourceSession, Protocol):
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe to exactly these topics, now and after each reconnect."""
 
-    def poll(self, messages: frozenset[type[Body]]) -> None:
-        """Poll exactly these types of messages, which the gateway does not push."""
+    def poll(self, messages: frozenset[type[Body]], histograms: tuple[str, ...] = ()) -> None:
+        """Poll exactly these types of messages, which the gateway does not push, and these histograms."""
 
     async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
         """Write what the server recorded in that time to a new file. Return False if that is nothing.

@@ -14,10 +14,9 @@ from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import (
     TimeStyle,
     clock_style,
-    date_text,
     date_time_text,
+    moment,
     plain_numbers,
-    time_text,
     zone_label,
 )
 from helios_desktop.core.model.timestamps import NS
@@ -153,7 +152,8 @@ class GraphActions:
         shown = self._panel.shown_keys
         is_enlarged = self._panel.enlarged == key
         menu.addAction(
-            "Show all graphs" if is_enlarged else "Enlarge", partial(self._panel.enlarge, None if is_enlarged else key)
+            "Show all graphs\tEsc" if is_enlarged else "Enlarge (Esc to go back)",
+            partial(self._panel.enlarge, None if is_enlarged else key),
         )
         if key in shown:  # an open node has graphs of its own
             if graph.definition.topic is Topic.LATENCY:
@@ -244,14 +244,12 @@ class GraphActions:
         times = clock_style(self._panel.view.times)
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
         table = table_of((at_s, name + unit, repr(value)) for at_s, name, value in graph.values())
-        zone = zone_label(times, self._panel.visible_ns()[1])
-        lines = [table_line(map(plain_numbers, (f"Time ({zone})", *table.columns)), separator)]
+        lines = [table_line(map(plain_numbers, ("Time", *table.columns)), separator)]
         for at_s, texts in table.rows:
-            at_ns = round(at_s * NS)
+            # Each row has its offset, because the clocks can change within the range.
+            at = moment(round(at_s * NS), times).isoformat(" ", "milliseconds")
             values = (float(text) if text else "" for text in texts)
-            lines.append(
-                table_line((f"{date_text(at_ns, times)} {time_text(at_ns, times, digits=3)}", *values), separator)
-            )
+            lines.append(table_line((at, *values), separator))
         return "".join(lines)
 
     def copy_picture(self, graph: GraphRow) -> None:

@@ -205,6 +205,7 @@ class GraphCanvas(QWidget):
     def enlarge(self, key: str | None) -> None:
         """Give one graph the room of all; None to show all again."""
         self.enlarged = key
+        self.setFocus()  # for Esc
         self.redraw()
 
     @property

@@ -11,13 +11,14 @@ from PySide6.QtGui import QFontMetrics, QPainter
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.graphs.time_axis import TimeScale, tick_text
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.formatting import TimeStyle, tick_time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.legend import Look
 from helios_desktop.qt.style.theme import ui_font
 
-_ROOM: Final = "0" * 18
-"""Ticks are at least as far apart as this text is wide."""
+_ROOM_DIGITS: Final = 18
+"""Ticks are at least this many digits apart, unless the axis then has room for fewer than `_WANTED_TICKS`."""
+_WANTED_TICKS: Final = 6
 _STEPS: Final = {
     math.inf: TickSpec(86_400, makeSStepper(86_400), "", [1, 2, 7]),
     43_200: TickSpec(3_600, makeSStepper(3_600), "", [1, 2, 3, 6, 12]),
@@ -33,7 +34,7 @@ class DateAxis(pg.DateAxisItem):
 
     def __init__(self, box: pg.ViewBox) -> None:
         super().__init__(pen=pg.mkPen(None), maxTickLength=0)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        self.zoomLevels: Any = {longest_s: ZoomLevel([step], _ROOM) for longest_s, step in _STEPS.items()}
+        self.autoSIPrefix = False  # it lays out the title of the axis again with each range
         self._times, self._now_s = TimeStyle.UTC, 0.0
         self._covered: Sequence[QRectF] = ()
         self.linkToView(box)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -43,6 +44,13 @@ class DateAxis(pg.DateAxisItem):
         """Fill this area of the scene. Relative times are counted back from `now_ns`."""
         self._times, self._now_s, font = look.times, now_ns / NS, ui_font(look.measures.axis)
         self.utcOffset = None if look.times is TimeStyle.LOCAL else 0
+        digits = min(_ROOM_DIGITS, int(area.width() / _WANTED_TICKS / QFontMetrics(font).horizontalAdvance("0")))
+        self.zoomLevels: Any = {
+            longest_s: ZoomLevel(
+                [step], "0" * max(digits, len(tick_time_text(now_ns, step.spacing, TimeStyle.UTC)) + 1)
+            )
+            for longest_s, step in _STEPS.items()
+        }
         offset = max(0, round(area.height() - QFontMetrics(font).height()) // 2)
         self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setTextPen(look.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types

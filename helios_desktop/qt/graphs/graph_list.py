@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY_VARIANT, METRIC
 from helios_desktop.core.graphs.overview import COLUMNS, GraphOverview, graph_overview
+from helios_desktop.core.model.formatting import clock_style, row_time_text
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.icons import ICON_PX, draw_symbol
@@ -65,12 +66,23 @@ def listed_graphs(panel: GraphsPanel) -> list[ListedGraph]:
     graphs = [ListedGraph(key, title) for key, title in panel.selection.titles.items() if key not in usual]
     graphs = [graph for graph in graphs if not graph.key.startswith(LATENCY_VARIANT) or panel.is_shown(graph.key)]
     metrics = [graph for graph in graphs if graph.key.startswith(METRIC)]
-    rows = [ListedGraph("", "More graphs"), *(graph for graph in graphs if not graph.key.startswith(METRIC))]
+    when = _past_text(panel)
+    rows = [ListedGraph("", "More graphs", when), *(graph for graph in graphs if not graph.key.startswith(METRIC))]
     if metrics:
         rows = [ListedGraph("", "Custom metrics"), *metrics, *rows]
     elif off_since_ns(panel.view.state, Topic.CUSTOM_METRICS) is not None:
         return [ListedGraph("", "Custom metrics", TURNED_OFF), *rows]
-    return [rows[0]._replace(hint="Click one to add its graph"), *rows[1:]]
+    return [rows[0]._replace(hint=when or "Click one to add its graph"), *rows[1:]]
+
+
+def _past_text(panel: GraphsPanel) -> str:
+    """Return the time of the listed values if the visible range ends in the past, otherwise ""."""
+    until_ns, now_ns = panel.data.scale.until_ns, panel.data.now_ns
+    return (
+        f"Values at {row_time_text(until_ns, now_ns, clock_style(panel.view.times))}"
+        if until_ns < now_ns and panel.range.selected
+        else ""
+    )
 
 
 def toggle_in_view(panel: GraphsPanel, key: str) -> None:
@@ -96,6 +108,8 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
     menu = QMenu(parent)
     menu.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
     keys = _series_keys(panel)
+    if when := _past_text(panel):
+        menu.addAction(when).setEnabled(False)
     for row in listed_graphs(panel):
         if not row.key:
             menu.addSeparator()

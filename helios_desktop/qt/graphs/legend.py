@@ -62,7 +62,7 @@ class Legend:
         )
         lines = sorted(lines[: int(area.height() // self._step + 1) * has_names], key=lambda line: line.line.name)
         wanted = [area.top()] * len(lines)  # a name can be clicked, so it must not change places with another
-        if any(line.line.key.is_bound for line in lines):  # these never cross, and only their place tells them apart
+        if len(lines) == 1 or any(line.line.key.is_bound for line in lines):  # these never cross
             lines.sort(key=lambda line: -line.last[1])
             wanted = [area.bottom() - area.height() * min(1, graph.axis.share(line.last[1])) for line in lines]
         self.names = list(zip(lines, spread(wanted, self._step, area.top() + 4, area.bottom() - 4), strict=True))

@@ -367,7 +367,8 @@ def _latencies(report: MemberReport) -> Iterator[DetailLine]:
 def _metrics(report: MemberReport) -> Iterator[DetailLine]:
     metrics = {} if report.metrics is None else report.metrics.value.metrics
     for name, metric in islice(metrics.items(), MAX_METRICS):
-        yield DetailLine(one_line(name), amount_text(metric.value), one_line(f"({metric.type}) {metric.help}"))
+        title = f"Count of {name}" if metric.is_distribution else name
+        yield DetailLine(one_line(title), amount_text(metric.value), one_line(f"({metric.type}) {metric.help}"))
 
 
 def _p99(node: NodeState) -> str:

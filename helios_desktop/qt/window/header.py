@@ -214,7 +214,7 @@ class Header(QFrame):
             is_live = connections.level is Health.HEALTHY
             text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline")
-            self.pause.show_parts(*(("Go live", "play") if self.is_zoomed() else ("Pause", "pause")))
+            self.pause.show_parts(*(("Reset zoom", "") if self.is_zoomed() else ("Pause", "pause")))
         present = self._present
         if present is not None or self._is_past:
             self.live.show_parts("" if present is None else f"Now: {view.names.shorten(present.headline)}", "")

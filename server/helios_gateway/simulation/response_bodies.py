@@ -170,7 +170,10 @@ def _ms(value: float) -> float:
 
 def changed_metrics(metrics: Mapping[str, MetricView]) -> dict[str, Metric]:
     """Return the body of `custom_metrics`, with the metrics that have changed."""
-    return {name: Metric(metric.type, _number(metric.value), metric.help) for name, metric in metrics.items()}
+    return {
+        name: Metric(metric.type, _number(metric.value), metric.help, observations=metric.observations)
+        for name, metric in metrics.items()
+    }
 
 
 def metrics_table(metrics: Mapping[str, MetricView]) -> MetricsTable:

@@ -1,26 +1,24 @@
-"""The graphs: current values, time range, lanes, and what the user can do with them."""
+"""The graphs: current values, lanes, and what the user can do with them."""
 
 import subprocess
 import sys
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from itertools import count
 from pathlib import Path
 from unittest import mock
 
 import msgspec
-import pyqtgraph as pg
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
-from PySide6.QtGui import QAction, QGuiApplication, QWheelEvent
+from PySide6.QtGui import QAction, QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication, QFileDialog
+from PySide6.QtWidgets import QFileDialog
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
-from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.graphs.graph import GraphReading, GraphRow, IncidentFocus, VisibleData
+from helios_desktop.core.graphs.graph import GraphReading, GraphRow, IncidentFocus
+from helios_desktop.core.graphs.overview import graph_overview
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.time_axis import TimeScale
 from helios_desktop.core.model.formatting import TimeStyle
@@ -29,89 +27,18 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
+from helios_desktop.qt.graphs.graph_list import listed_graphs
 from helios_desktop.qt.graphs.history import History
 from helios_desktop.qt.graphs.panel import GraphsPanel
-from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
+from tests.qt.graphs.driver import NBSP, drawn, graph, labels, latency_report, place, reading, run
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
 from tests.qt.scene import NS, START_S, Story, view_of
 from tests.tools import pictures
-from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 from tests.tools.pictures import no_quorum
-
-NBSP = "\N{NO-BREAK SPACE}"
-
-
-@pytest.fixture
-def view(qapp: QApplication) -> ViewContext:
-    return ViewContext(DARK, TimeStyle.UTC)
-
-
-@pytest.fixture
-def panel(qtbot: QtBot, view: ViewContext, settings: QSettings) -> GraphsPanel:
-    """Return a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
-    made = GraphsPanel(view, settings)
-    qtbot.addWidget(made)
-    made.resize(1_000, 300)
-    made.set_heights(2, 100)
-    made.show()
-    return made
-
-
-@pytest.fixture
-def actions(panel: GraphsPanel) -> GraphActions:
-    return GraphActions(panel)
-
-
-def latency_report(story: Story, p99_ms: float, rpc: str = "append_entries") -> None:
-    stats = {"count": 9, "avg_value_ms": p99_ms, "min_value_ms": 0.1, "max_value_ms": 900.0}
-    stats |= {"p50_value_ms": p99_ms / 4, "p90_value_ms": p99_ms / 2, "p99_value_ms": p99_ms}
-    faster = stats | {"p50_value_ms": 0.5, "p99_value_ms": 2.0}
-    peers = {name: {"peer_id": name, rpc: one} for name, one in (("node2", stats), ("node3", faster))}
-    story.frame("node1", "latency", {"aggregated": {rpc: stats}, "peers": peers})
-
-
-def run(story: Story, seconds: int, p99_ms: float = 4.0) -> None:
-    """Let time pass with a status every 5 s, one commit per second, and a latency every second."""
-    for _second in range(seconds):
-        go_on(story, 1, nodes=("node1", "node2", "node3") if story.now_s % 5 == 0 else ())
-        latency_report(story, p99_ms)
-
-
-def drawn(panel: GraphsPanel) -> GraphsPanel:
-    """Return the panel as the next paint would find it."""
-    QApplication.sendPostedEvents(panel)
-    return panel
-
-
-def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
-    return drawn(panel).selection.graphs[key]
-
-
-def labels(panel: GraphsPanel) -> set[str]:
-    drawn(panel)._load_pyqtgraph()
-    return {text for text, _place in panel.plots[0].labels}
-
-
-def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
-    found = graph(panel, key).reading
-    return found.value.replace(NBSP, " "), " ".join(found.detail.split())
-
-
-def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
-    """Return the pixel of a time in the first graph."""
-    start_ns, end_ns = drawn(panel).visible_ns()
-    area = panel.area_of(drawn(panel).graphs[0])
-    return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
-
-
-def drag(panel: GraphsPanel, first_s: float, last_s: float) -> None:
-    QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=place(panel, first_s))
-    QTest.mouseRelease(panel, Qt.MouseButton.LeftButton, pos=place(panel, last_s))
-
 
 # --- Values -----------------------------------------------------------------------------------------------------------
 
@@ -158,6 +85,7 @@ async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view:
     story = await no_quorum(tmp_path)
     view.show(story.monitor)
     assert reading(panel, "commit_rate") == ("0 /s", "no leader")
+    assert panel.drawn[0].look.outages[-1].text == "no leader", "only the panels count a duration that grows"
 
 
 def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, story: Story) -> None:
@@ -202,6 +130,9 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
         assert cluster.story.monitor.state.health.leader not in graph(panel).current
     assert graph(panel).current.keys() == {"node-2", "node-3"}
     assert "node-1" in [line.line.name for line, _y in drawn(panel).drawn[0].names]
+    graph(panel).isolated = "node-1"
+    panel.redraw()
+    assert not list(graph(panel).gaps(())), "no data is missing while it leads"
 
 
 def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
@@ -227,181 +158,6 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
     assert reading(panel) == ("", "no data")
     drawn(panel).point(None)
     assert reading(panel) == ("8 ms", "slowest follower")
-
-
-# --- Time range -------------------------------------------------------------------------------------------------------
-
-
-def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 30)
-    view.show(live.monitor)
-    first = drawn(panel).visible_ns()
-    run(live, 5)
-    panel.refresh()
-    assert drawn(panel).visible_ns()[1] - first[1] == pytest.approx(5 * NS, abs=NS)
-    view.pause(True)
-    paused = drawn(panel).visible_ns()
-    run(live, 5)
-    panel.refresh()
-    assert drawn(panel).visible_ns() == paused
-
-
-def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 20)
-    run(live, 30, p99_ms=3.0)
-    view.show(live.monitor)
-    graph(panel).update(drawn(panel).data._replace(studied=(START_S + 25, START_S + 40)))
-    assert reading(panel) == ("3 ms", "no rise")
-
-
-def test_value_of_the_studied_time_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 30)
-    view.show(live.monitor)
-    graph(panel).update(drawn(panel).data._replace(studied=(START_S - 60, START_S + 30)))
-    assert reading(panel) == ("4 ms", "")
-
-
-def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    view.show(live.monitor)
-    projection = blank_projection(0)
-    for observation in read_run(RECORDINGS / f"single-killed{SUFFIX}").product:
-        projection.apply(observation)
-    state = projection.state
-    commits = GraphRow(next(one.definition for one in drawn(panel).graphs if one.definition.is_low_bad))
-    (incident,) = state.open_incidents
-    scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
-    period = Period(scale.since_ns, scale.until_ns, state, projection.series, ())
-    studied = incident.since_ns / NS, (incident.over_ns or 0) / NS
-    commits.update(VisibleData([period], scale, state.now_ns, state, studied=studied))
-    assert commits.reading.value == ""
-    assert commits.reading.detail.endswith("s without data")
-
-
-def test_drag_selects_a_time_range_and_double_click_resets_it(
-    panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
-) -> None:
-    run(live, 50)
-    view.show(live.monitor)
-    selected = QSignalSpy(panel.range_selected)
-    drag(panel, START_S + 10, START_S + 30)
-    assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
-    assert not view.is_paused
-    qtbot.waitUntil(lambda: selected.count() == 1)
-    assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
-    assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
-    QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
-    assert panel.range.selected is None
-    qtbot.waitUntil(lambda: selected.count() == 2)
-    assert selected.at(1) == [None]
-
-
-def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 50)
-    view.show(live.monitor)
-    at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
-    nothing = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
-    wheel = QWheelEvent(QPointF(at), panel.mapToGlobal(QPointF(at)), QPoint(), QPoint(0, 120), *nothing, False)
-    QApplication.sendEvent(panel, wheel)
-    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
-    assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
-
-
-def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    run(live, 50)
-    view.show(live.monitor)
-    first = drawn(panel).visible_ns()
-    QTest.keyClick(panel, Qt.Key.Key_Left)
-    assert drawn(panel).visible_ns()[1] < first[1]
-    QTest.keyClick(panel, Qt.Key.Key_Plus)
-    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] < first[1] - first[0]
-    QTest.keyClick(panel, Qt.Key.Key_Escape)
-    assert panel.range.selected is None
-
-
-def test_range_button_shows_and_changes_the_range(
-    panel: GraphsPanel, view: ViewContext, live: Story, settings: QSettings, qtbot: QtBot
-) -> None:
-    button = FlatButton(opens=True)
-    qtbot.addWidget(button)
-    menu = RangeMenu(button, panel.range, lambda: None)
-    panel.range.changed.connect(lambda: menu.show_range(view.times))
-    view.show(live.monitor)
-    assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
-    menu.show_range(view.times)
-    assert button.text() == "1\xa0min"
-    next(action for action in menu.actions() if action.text() == "1\xa0h").trigger()
-    assert button.text() == "1\xa0h"
-    assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
-    assert GraphsPanel(view, settings).range.length_s == 3_600
-    panel.range.select(START_S, START_S + 90)
-    assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
-
-
-def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
-    run(live, 50)
-    view.show(live.monitor)
-    actions.ask_range()
-    dialog = drawn(panel).findChild(RangeDialog)
-    assert isinstance(dialog, RangeDialog)
-    dialog.start.setText("22:13:40")
-    dialog.end.setText("22:13:30")
-    dialog.accept()
-    assert "after the start" in dialog.problem.text()
-    dialog.end.setText("2023-11-14 22:13:50")
-    dialog.accept()
-    assert panel.range.selected == (START_S + 20, START_S + 30)
-
-
-@pytest.fixture
-def berlin() -> Iterator[None]:
-    with mock.patch.dict("os.environ", TZ="CET-1CEST,M3.5.0,M10.5.0/3"):
-        time.tzset()
-        yield
-    time.tzset()
-
-
-@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
-@pytest.mark.usefixtures("berlin")
-def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(panel: GraphsPanel) -> None:
-    summer_s = START_S - 30 * 86_400
-    shown, known = (summer_s, summer_s + 60), (summer_s - 86_400, START_S)
-    RangeDialog(panel, panel.range, shown, known, TimeStyle.LOCAL).accept()
-    assert panel.range.selected == shown
-
-
-def times_on_axis(panel: GraphsPanel) -> list[str]:
-    with mock.patch.object(pg.AxisItem, "drawPicture") as draw:
-        drawn(panel)._load_pyqtgraph()
-        assert panel._time_axis is not None
-        panel._time_axis.grab()
-    return [text.replace(NBSP, "").replace("\N{MINUS SIGN}", "-") for *_, text in draw.call_args.args[-1]]
-
-
-@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
-@pytest.mark.usefixtures("berlin")
-@pytest.mark.parametrize(
-    ("times", "span_s", "expected"),
-    [
-        (TimeStyle.UTC, 2, "22:13:19.500"),
-        (TimeStyle.UTC, 500, "22:08 22:10 22:12"),
-        (TimeStyle.LOCAL, 86_400, "06:00 12:00 18:00"),
-        (TimeStyle.LOCAL, 4 * 86_400, "11-12 11-13"),
-        (TimeStyle.RELATIVE, 500, "-4min -2min"),
-    ],
-)
-def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle, span_s: int, expected: str) -> None:
-    panel.view.set_appearance(DARK, times)
-    panel.view.show(live.monitor)
-    panel.range.select(START_S - span_s, START_S)
-    assert expected in " ".join(times_on_axis(panel))
-
-
-def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, live: Story) -> None:
-    panel.view.show(live.monitor)
-    panel.range.select(START_S - 500, START_S)
-    before = set(times_on_axis(panel))
-    panel.point((START_S - 200) * NS)
-    assert before - set(times_on_axis(panel)) == {"22:10"}
 
 
 # --- Lanes and incidents ----------------------------------------------------------------------------------------------
@@ -558,7 +314,7 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
         mock.patch.object(actions, "_ask_path") as save,
     ):
         next(action for action in menu.actions() if action.text() == "Save as CSV…").trigger()
-    assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime (UTC),'-1+ü (ms)"
+    assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime,'-1+ü (ms)"
 
 
 def test_graph_is_copied_as_data_and_as_picture(
@@ -568,8 +324,8 @@ def test_graph_is_copied_as_data_and_as_picture(
     view.show(live.monitor)
     actions.copy_data(graph(panel))
     lines = QGuiApplication.clipboard().text().splitlines()
-    assert lines[0] == "Time (UTC)\tnode2 (ms)\tnode3 (ms)"
-    assert lines[-1] == "2023-11-14 22:13:30.000\t4.0\t2.0"
+    assert lines[0] == "Time\tnode2 (ms)\tnode3 (ms)"
+    assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0"
     actions.copy_picture(graph(panel))
     picture, area = QGuiApplication.clipboard().image(), panel.area_of(graph(panel)).toRect()
     assert picture.width() >= panel.width()
@@ -766,15 +522,13 @@ def test_menu_enlarges_a_graph_and_chooses_its_statistic(
 ) -> None:
     run(live, 10)
     view.show(live.monitor)
-    choose(actions, graph(panel), "Enlarge")
+    choose(actions, graph(panel), "Enlarge (Esc to go back)")
     assert [legend.area.height() for legend in drawn(panel).drawn] == [216]
     choose(actions, graph(panel), "Latency p90")
     assert drawn(panel).graphs[0].current["node2"] == 2
 
 
-@pytest.mark.parametrize(
-    ("kind", "start"), [("CSV", "Time (UTC),node2 (ms)".encode("utf-8-sig")), ("picture", b"\x89PNG")]
-)
+@pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,node2 (ms)".encode("utf-8-sig")), ("picture", b"\x89PNG")])
 def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes) -> None:
     run(live, 10)
     panel.view.show(live.monitor)
@@ -791,6 +545,35 @@ def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live
         live.frame("node1", "custom_metrics", {"metrics": {"duration": {"type": "histogram", "value": number}}})
     view.show(live.monitor)
     assert graph(panel, "metric:counter:duration").definition.title == "Count of duration"
+
+
+def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel, live: Story) -> None:
+    for number in range(1, 4):
+        go_on(live, 5)
+        metric = {"type": "histogram", "value": number * 200, "observations": [9.0] * 900 + [0.01, 0.03] * 50}
+        live.frame("node1", "custom_metrics", {"put_seconds": metric})
+    panel.view.show(live.monitor)
+    (key,) = (key for key in drawn(panel).selection.titles if "put_seconds" in key)
+    panel.show_graphs([key])
+    assert reading(panel, key) == ("20 ms", "")
+    assert graph_overview(graph(panel, key).definition, panel.data, live.monitor.series.keys())[:2] == (
+        f"20{NBSP}ms",
+        "mean",
+    )
+
+
+def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live: Story) -> None:
+    run(live, 30)
+    panel.view.show(live.monitor)
+    panel.range.select(START_S, START_S + 10)
+    assert listed_graphs(drawn(panel))[0].hint == "Values at 22:13:30"
+
+
+def test_name_of_a_single_line_is_at_its_end(panel: GraphsPanel, live: Story) -> None:
+    run(live, 30)
+    panel.view.show(live.monitor)
+    legend = drawn(panel).drawn[1]
+    assert legend.names[0][1] == pytest.approx(legend.area.bottom() - legend.area.height() / legend.graph.axis.top)
 
 
 @pytest.mark.parametrize("cause", ["term", "lag"])

@@ -308,7 +308,7 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
     assert panels.header.headline.text == live.monitor.state.health.headline != "Healthy"
     assert all(tile.tile.is_lost for tile in panels.nodes.tiles.values())
     if held == "graphs":
-        assert (panels.charts.visible_ns(), panels.header.pause.text()) == (axis, "Go live")
+        assert (panels.charts.visible_ns(), panels.header.pause.text()) == (axis, "Reset zoom")
         panels.header.pause.click()
         assert (panels.charts.range.selected, panels.header.pause.text()) == (None, "Pause")
     else:

@@ -212,7 +212,7 @@ class VirtualSession:
         queue.schedule(queue.now + timeout_s, on_failure, Failure(Cause.TIMEOUT))
 
     def _read(self, read: StartRead) -> None:
-        source, epoch = read.call.source, self._connection.epoch
+        source, epoch = read.source, self._connection.epoch
 
         def answer() -> Handler:
             body = self._gateway.rest_body(read.call)

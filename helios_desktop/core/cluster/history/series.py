@@ -7,7 +7,7 @@ samples since the last one as bytes.
 import math
 from array import array
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Final, Literal, Protocol
+from typing import Final, Literal, Protocol, get_args
 
 import msgspec
 import numpy as np
@@ -30,7 +30,6 @@ from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
-_MIN_GAP_S: Final = 5.0
 CAPACITY: Final = 14_400
 """Samples that are kept per series: four hours at one per second."""
 _FIRST_CAPACITY: Final = 256
@@ -38,11 +37,10 @@ MAX_METRICS: Final = 128
 """The maximum number of series of custom metrics per cluster. The first ones that were reported are kept."""
 MAX_SERIES: Final = 2_000
 """The maximum number of series per cluster, because a server can invent a new peer with each message."""
-TREND_S: Final = 30.0
-"""The period that the trend of a lag is computed from: six status messages."""
 ROUND_TRIP_VALID_S: Final = 45.0
 """etcd publishes the round trip to a peer only every 30 s."""
-_MIN_TREND_SAMPLES: Final = 3
+MEAN_VALID_S: Final = 45.0
+"""A histogram whose values are not pushed is polled every 30 s."""
 _MISSED_PERIODS: Final = 3
 _MAX_CHECKED_GAPS: Final = 64
 _MAX_VALUE: Final = 1e200
@@ -52,8 +50,10 @@ _FLOAT_BYTES: Final = 8
 
 Array = npt.NDArray[np.float64]
 Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value"]
+_MetricKind = Literal["gauge", "counter", "mean"]
+METRIC_KINDS: Final[tuple[_MetricKind, ...]] = get_args(_MetricKind)
 SeriesKind = Literal[
-    "rpc", "rpc_range", "peer", "round_trip", "commit_rate", "lag", "term", "messages", "gauge", "counter", "measured"
+    "rpc", "rpc_range", "peer", "round_trip", "commit_rate", "lag", "term", "messages", "measured", _MetricKind
 ]
 RANGE_STATS: Final[tuple[Stat, ...]] = ("avg", "min", "max")
 """What the guide's `latency` message has for each kind of RPC. It does not say which period they cover."""
@@ -64,8 +64,7 @@ _TOPICS: Final[Mapping[SeriesKind, Topic]] = {
     "commit_rate": Topic.STATUS,
     "lag": Topic.STATUS,
     "term": Topic.STATUS,
-    "gauge": Topic.CUSTOM_METRICS,
-    "counter": Topic.CUSTOM_METRICS,
+    **dict.fromkeys(METRIC_KINDS, Topic.CUSTOM_METRICS),
 }
 """The subscription that each kind of series needs. While it is turned off, the series gets no samples."""
 _FROM_THE_LEADER: Final = ("rpc", "peer")
@@ -83,7 +82,8 @@ class SeriesKey(Struct, frozen=True, order=True):
     kind:     "rpc", "peer" and "round_trip" are latencies in milliseconds, "commit_rate" is in entries per second,
               "lag" in entries, "term" is the highest one known, and "messages" the number per second. "gauge" and
               "counter" are custom metrics as reported; graphs show how fast a counter grows. "measured" is the graph
-              of a rule. "rpc_range" has the `RANGE_STATS` in milliseconds, from a server without percentiles
+              of a rule. "rpc_range" has the `RANGE_STATS` in milliseconds, from a server without percentiles.
+              "mean" is `Metric.mean` of a histogram
     name:     the kind of RPC (`append_entries`, …), the id of the peer or follower, the metric, the `Graph.key`; or ""
     stat:     "value" if there is only one
     observer: the server that reported the values; "" if they come from the cluster's leader, whichever node that was
@@ -100,6 +100,22 @@ class SeriesKey(Struct, frozen=True, order=True):
     def is_bound(self) -> bool:
         """Whether the series is the minimum or the maximum beside an average. Its graph is read by the average."""
         return self.kind == "rpc_range" and self.stat != "avg"
+
+
+class Sampled(Protocol):
+    """Values over time, oldest first: a `Series`, or values computed from one."""
+
+    @property
+    def times_s(self) -> Array:
+        """Seconds since the Unix epoch, which never fall."""
+
+    @property
+    def values(self) -> Array:
+        """The values at `times_s`."""
+
+    @property
+    def breaks_s(self) -> Array:
+        """The times of samples that come after a gap, oldest first."""
 
 
 class SeriesTail(Struct, frozen=True, gc=False):
@@ -348,6 +364,8 @@ class SeriesStore:
         has_status = status is not None and status is not last_status
         if known is not None and observer.report.measurements is not known.report.measurements:
             self._add_measured(after, observer, observation.received_ns)
+        if observer.report.means and (known is None or observer.report.means is not known.report.means):
+            self._add_metrics("mean", observer.report.means, after, observer)
         if has_latency and observer is (_find_range_reporter(after) or observer):
             self._add_ranges(after, observer)
         if not (has_latency or has_status):
@@ -454,7 +472,7 @@ class SeriesStore:
     def _add_metrics(
         self, kind: SeriesKind, values: Mapping[str, float], state: ClusterState, observer: ObserverState
     ) -> None:
-        count = sum(key.kind in ("gauge", "counter") for key in self._series) if values else 0
+        count = sum(key.kind in METRIC_KINDS for key in self._series) if values else 0
         for name, value in values.items():
             key = SeriesKey(kind, name, "value", observer.name)
             if key in self._series or count < MAX_METRICS:
@@ -496,6 +514,8 @@ class SeriesStore:
         led = self._series.get(replace(key, observer="")) if key.observer and key.kind in _FROM_THE_LEADER else None
         is_after_gap = is_after_gap or max(off_ns, 0 if led is None else led.last_s * NS) > series.last_s * NS
         valid_s = math.inf if key.kind == "term" and state.has_hindsight else _VALID_S.get(key.kind, 0)
+        if key.kind == "mean" and observer is not None and not observer.capabilities.pushes_changes:
+            valid_s = MEAN_VALID_S
         series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
 
 
@@ -664,61 +684,3 @@ def restore_series(samples: Iterable[bytes]) -> SeriesStore:
     except (msgspec.MsgspecError, ValueError, IndexError) as error:
         raise SamplesError(str(error)) from None
     return store
-
-
-# --- What follows from a series ---------------------------------------------------------------------------------------
-
-
-class Sampled(Protocol):
-    """Values over time, oldest first: a `Series`, or values computed from one."""
-
-    @property
-    def times_s(self) -> Array:
-        """Seconds since the Unix epoch, which never fall."""
-
-    @property
-    def values(self) -> Array:
-        """The values at `times_s`."""
-
-    @property
-    def breaks_s(self) -> Array:
-        """The times of samples that come after a gap, oldest first."""
-
-
-def catch_up_s(lag: Sampled, at_s: float) -> float | None:
-    """Estimate in how many seconds a lag will be zero, if it keeps shrinking as it did in the `TREND_S` before `at_s`.
-
-    Returns 0 without a lag, and None if it does not shrink or there are too few samples.
-    """
-    times = lag.times_s
-    last = int(np.searchsorted(times, at_s, side="right"))
-    breaks_s = lag.breaks_s[lag.breaks_s <= at_s]
-    since_s = max(at_s - TREND_S, float(breaks_s[-1]) if len(breaks_s) else at_s - TREND_S)
-    first = int(np.searchsorted(times, since_s, side="left"))
-    if last - first < _MIN_TREND_SAMPLES:
-        return None
-    passed_s, values = times[first:last] - times[first], lag.values[first:last]
-    if values[-1] == 0:
-        return 0.0
-    # The slope of the line that fits the samples best (least squares).
-    spread_s = passed_s - passed_s.mean()
-    square = float(spread_s @ spread_s)
-    slope = float(spread_s @ values) / square if square else 0.0
-    return float(values[-1]) / -slope if slope < 0 else None
-
-
-SUMMED_UP_S: Final = 7.5
-"""A sample sums up at most this much time before it: one and a half status periods."""
-
-
-def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
-    """Return the longest part of a time in which samples are missing after the first one; 0 if none are.
-
-    times_s: sorted, in seconds since the epoch like the other two
-    """
-    steps_s = np.diff(times_s)
-    steps_s = steps_s[steps_s > 0]  # a downsampled series has its minimum and maximum at the same time
-    if not len(steps_s):
-        return 0.0
-    within_s = np.minimum(np.append(times_s[1:], until_s), until_s) - np.maximum(times_s, since_s)
-    return float(within_s[within_s > max(_MIN_GAP_S, 3 * float(np.median(steps_s)))].max(initial=0.0))

@@ -32,7 +32,7 @@ def is_rate_interval(observer: ObserverState, passed_ns: int) -> bool:
 
 def is_counter(metric: Metric) -> bool:
     """Return whether a metric only grows. The value of a histogram or a summary is its number of observations."""
-    return metric.type in ("counter", "histogram", "summary")
+    return metric.type == "counter" or metric.is_distribution
 
 
 def is_reporting(observer: ObserverState, now_ns: int) -> bool:

@@ -11,6 +11,7 @@ from helios_desktop.core.model.messages import (
     MAX_METRICS,
     CustomMetrics,
     Latency,
+    Metric,
     PeerLatency,
     Snapshot,
     StateChange,
@@ -146,6 +147,12 @@ def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Obs
         # New names in each message must not fill the memory.
         metrics = CustomMetrics(merged if len(merged) <= MAX_METRICS else dict(islice(merged.items(), MAX_METRICS)))
     return replace(report, metrics=Sourced(metrics, observation))
+
+
+def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
+    """Return the report with the means of these metrics; the same object if none has observations."""
+    means = {name: mean for name, metric in metrics.items() if (mean := metric.mean) is not None}
+    return replace(report, means=means) if means else report
 
 
 def _apply_go_parts(

@@ -116,10 +116,12 @@ class GatewayClient:
         self.redactor.remember(refresh_token)
         return await self._fetch_token(REFRESH_PATH, encode(RefreshRequest(refresh_token)))
 
-    async def read(self, call: RestCall, token: str) -> RestResponse:
+    async def read(self, call: RestCall, token: str, histogram: str = "") -> RestResponse:
         """Send a REST request. Return any response, also an error; raise `CallError` only if there is none."""
         token = self._checked_token(token)
         query = {} if self._node is None else {"node": self._node}
+        if histogram:
+            query["name"] = histogram
         async with self._http.request(
             hdrs.METH_GET,
             call.value,

@@ -186,8 +186,8 @@ class Connection:
                     self._stop(Phase.CLOSED, Failure(Cause.ASKED), now_ns)
             case SetSubscription(topics):
                 self._subscribe(topics)
-            case Poll(calls):
-                self._scheduler.calls = calls
+            case Poll(calls, histograms):
+                self._scheduler.calls, self._scheduler.histograms = calls, histograms
 
     def _connect(self, now_ns: int) -> None:
         if self.phase is Phase.LIVE and self._rejected_login is not None:

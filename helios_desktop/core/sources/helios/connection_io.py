@@ -3,6 +3,7 @@
 import re
 from dataclasses import dataclass, field
 from typing import Final
+from urllib.parse import quote
 
 import msgspec
 from msgspec import Struct
@@ -10,7 +11,7 @@ from msgspec import Struct
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import ConnectionChange
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.sources.helios.rest import LoginAnswer, RestCall
+from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE, LoginAnswer, RestCall
 from helios_desktop.core.sources.net.failures import Failure
 
 _BOOT: Final = re.compile(r"[0-9A-Za-z_-]{1,64}", re.ASCII)
@@ -73,9 +74,13 @@ class SetSubscription:
 
 @dataclass(frozen=True, slots=True)
 class Poll:
-    """Poll exactly these REST resources while the connection is live or polling."""
+    """Poll exactly these REST resources while the connection is live or polling.
+
+    histograms: the custom metrics that are also requested by name, in turn with `RestCall.METRICS` itself
+    """
 
     calls: frozenset[RestCall]
+    histograms: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -186,6 +191,12 @@ class StartRead:
     number: int
     call: RestCall
     token: str = field(repr=False)
+    histogram: str = ""
+
+    @property
+    def source(self) -> str:
+        """The `source` of an observation with the response."""
+        return HISTOGRAM_SOURCE + quote(self.histogram, safe="") if self.histogram else self.call.source
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,6 +19,7 @@ from helios_desktop.core.model.messages import (
     DecodedFrame,
     Latency,
     Malformed,
+    Metric,
     Pong,
     ServerError,
     Snapshot,
@@ -48,14 +49,15 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.apply_message import (
     apply_contacts,
     apply_latency,
+    apply_means,
     apply_metrics,
     apply_state_change,
     apply_status,
     latency_by_peer,
 )
-from helios_desktop.core.sources.helios.codec import decode, decode_body
+from helios_desktop.core.sources.helios.codec import decode, decode_as, decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
-from helios_desktop.core.sources.helios.rest import BODY_TYPES, RAFT_NOT_ENABLED
+from helios_desktop.core.sources.helios.rest import BODY_TYPES, HISTOGRAM_SOURCE, RAFT_NOT_ENABLED
 from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Unsubscribe, decode_request
 from helios_desktop.core.sources.reader import Reader, Reading
 
@@ -143,6 +145,11 @@ def _read_response(memory: Memory, report: MemberReport, observation: Observatio
         return Reading(memory, report)
     if observation.status >= _FIRST_ERROR_STATUS:
         return Reading(memory, report, is_error=True, is_raft_disabled=RAFT_NOT_ENABLED in observation.text.lower())
+    if observation.source.startswith(HISTOGRAM_SOURCE):
+        metric = decode_as(Metric, observation.text)
+        if isinstance(metric, Metric) and metric.name:
+            return Reading(memory, apply_means(report, {metric.name: metric}))
+        return Reading(memory, report, is_partly_parsed=True)
     decoder = PartialDecoder()
     body = decode_body(body_type, observation.text, decoder)
     is_old = _is_stale_response(memory, report, body, observation)
@@ -346,7 +353,7 @@ def _apply(
         case Snapshot():
             report = replace(report, snapshot=Sourced(body, observation))
         case CustomMetrics():
-            report = apply_metrics(report, body, observation)
+            report = apply_means(apply_metrics(report, body, observation), body.metrics)
         case ServerError(node_stopped=True) if report.stopped is None:
             return replace(memory, has_ended=True), replace(report, stopped=observation)
     return memory, report

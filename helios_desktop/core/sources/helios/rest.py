@@ -98,6 +98,9 @@ class RestCall(StrEnum):
         return f"GET {self.value}"
 
 
+HISTOGRAM_SOURCE: Final = f"{RestCall.METRICS.source}?name="
+"""With a name after it, the source of one metric. Only there does the Go gateway send the values of a histogram."""
+
 BODY_TYPES: Final = {
     RestCall.STATUS.source: "status",
     RestCall.LATENCY.source: "latency",

@@ -51,7 +51,7 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
     parse_resume_cursor,
 )
-from helios_desktop.core.sources.helios.rest import RestCall, calls_for, token_expiry_s
+from helios_desktop.core.sources.helios.rest import calls_for, token_expiry_s
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -194,7 +194,7 @@ class HeliosSession:
         self._running: _Running | None = None
         self._is_stepping = False
         self._is_stopping = False
-        self._polled: frozenset[RestCall] = frozenset()
+        self._polled = Poll(frozenset())
         self._login_task: asyncio.Task[None] | None = None
         self._read_task: asyncio.Task[None] | None = None
         self._opening: asyncio.Task[aiohttp.ClientWebSocketResponse] | None = None
@@ -225,15 +225,15 @@ class HeliosSession:
         """Subscribe to exactly these topics, now and after each reconnect."""
         self._add_input(SetSubscription(topics))
 
-    def poll(self, messages: frozenset[type[Body]]) -> None:
+    def poll(self, messages: frozenset[type[Body]], histograms: tuple[str, ...] = ()) -> None:
         """Poll exactly these types of messages over REST while connected. Cheap to repeat.
 
         Each response is passed on, errors too. If the WebSocket is blocked, the status is polled in any case.
         """
-        calls = calls_for(messages)
-        if calls != self._polled:
-            self._polled = calls
-            self._add_input(Poll(calls))
+        poll = Poll(calls_for(messages), histograms)
+        if poll != self._polled:
+            self._polled = poll
+            self._add_input(poll)
 
     async def download_recording(self, since_ns: int, until_ns: int, path: Path) -> bool:
         """Write what the gateway recorded in that time to a new file. Return False if that is nothing.
@@ -360,7 +360,7 @@ class HeliosSession:
 
     async def _read_rest(self, read: StartRead, gateway: GatewayClient) -> None:
         try:
-            response = await gateway.read(read.call, read.token)
+            response = await gateway.read(read.call, read.token, read.histogram)
         except CallError as error:
             self._add_input(ReadEnded(read.number, None, error.failure))
             return
@@ -373,7 +373,7 @@ class HeliosSession:
             self._observe_response(read, response)
 
     def _observe_response(self, read: StartRead, response: RestResponse) -> None:
-        epoch, now_ns, source = self._connection.epoch, self._now_ns(), read.call.source
+        epoch, now_ns, source = self._connection.epoch, self._now_ns(), read.source
         self._on_observation(Observation(self._name, epoch, now_ns, Kind.REST, response.text, source, response.status))
 
     # WebSocket

@@ -1,5 +1,6 @@
 """When a connection pings, counts as dead, may be closed, and polls over REST. Pure: the caller passes the time."""
 
+from collections import Counter
 from dataclasses import dataclass
 from typing import Final
 
@@ -35,6 +36,8 @@ POLL_INTERVALS_S: Final = {
     RestCall.UPTIME_HISTORY: 60.0,
 }
 """Between two requests for the same resource: 0.6 requests per second in total. `MIN_INTERVAL_S` allows 0.9."""
+MAX_HISTOGRAMS: Final = 4
+"""Each is requested as often as the list of metrics, and more would leave too little of the rate limit."""
 MIN_INTERVAL_S: Final = 1.1
 """The time between any two requests. It is more than a second, because the gateway counts whole seconds."""
 FIRST_LIMIT_PAUSE_S: Final = 2.5
@@ -128,13 +131,15 @@ class PollScheduler:
     That limit is one token bucket per user. It refills only if requests are at least a second apart, and a rejected
     request empties it as well.
 
-    Set `calls` to what is to be polled. Ask for `next_call`, `start` it when it is due, and pass its response to `end`,
+    Set `calls` and `histograms`. Ask for `next_call`, `start` it when it is due, and pass its response to `end`,
     or `cancel` it, before the next one. Missed polls are not made up for: after a stall each resource is requested
     once, the longest overdue first, and never two within `MIN_INTERVAL_S`.
     """
 
     def __init__(self) -> None:
         self.calls: frozenset[RestCall] = frozenset()
+        self.histograms: tuple[str, ...] = ()
+        self._turns = Counter[RestCall]()
         self._current: StartRead | None = None
         self._reads = 0
         self._next_ns: dict[RestCall, int] = {}
@@ -172,8 +177,10 @@ class PollScheduler:
     def start(self, call: RestCall, token: str, now_ns: int) -> StartRead:
         """Start a request now."""
         self._reads += 1
-        self._current = StartRead(self._reads, call, token)
-        self._next_ns[call] = now_ns + int(POLL_INTERVALS_S[call] * NS)
+        names = ("", *self.histograms[:MAX_HISTOGRAMS]) if call is RestCall.METRICS else ("",)
+        self._turns[call] += 1
+        self._current = StartRead(self._reads, call, token, names[self._turns[call] % len(names)])
+        self._next_ns[call] = now_ns + int(POLL_INTERVALS_S[call] * NS / len(names))
         self._free_ns = now_ns + int(MIN_INTERVAL_S * NS)
         return self._current
 
@@ -193,7 +200,8 @@ class PollScheduler:
             self._free_ns = max(self._free_ns, now_ns + int(self._limit_pause_s * NS))
         elif status is not None:
             self._limit_pause_s = 0.0
-            self._update_pauses(read.call, status, now_ns)
+            if not read.histogram:  # it may have just been deleted, which says nothing about the others
+                self._update_pauses(read.call, status, now_ns)
         return read
 
     def cancel(self) -> CancelRead | None:

@@ -13,6 +13,7 @@ class MetricView(Struct, frozen=True):
     help: str
     value: float
     labels: dict[str, str] | None
+    observations: tuple[float, ...] | None = None
 
 
 class StateChanged(Struct, frozen=True):

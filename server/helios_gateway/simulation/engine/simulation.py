@@ -5,6 +5,7 @@ It is deterministic: the same seed and the same calls give exactly the same even
 
 import math
 import random
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -27,6 +28,7 @@ MEAN_SESSIONS: Final = 26
 THINK_TIME_S: Final = 1.0
 RETRY_S: Final = 0.25
 REQUEST_TIMEOUT_S: Final = 1.5
+REPORTED_DURATIONS: Final = 20
 METRICS_INTERVAL_S: Final = 5.0
 
 CHAOS_RETRY_S: Final = 2.0
@@ -121,6 +123,7 @@ class Clients:
         self._last_request_id = 0
         self._sessions = self._target_sessions = 0
         self._requests = self._errors = 0
+        self._durations_s = deque[float](maxlen=REPORTED_DURATIONS)
         self._pending: dict[int, tuple[float, int]] = {}  # the time of each request, and its session
         self._period_s = rng.uniform(40.0, 70.0)
         self._phase = rng.uniform(0.0, math.tau)
@@ -169,6 +172,7 @@ class Clients:
                 pending = self._pending.pop(command.id, None)
                 if pending is not None:
                     self._requests += 1
+                    self._durations_s.append(round(self._event_queue.now - pending[0], 5))
                     self._schedule_request(pending[1])
 
     def _report_metrics(self, _: int) -> None:
@@ -194,7 +198,7 @@ class Clients:
             "request_errors": MetricView("counter", "Requests that timed out", self._errors, put),
             "active_sessions": MetricView("gauge", "Open client sessions", self._sessions, None),
             "request_duration_seconds": MetricView(
-                "histogram", "Time from a request to its response", self._requests, put
+                "histogram", "Time from a request to its response", self._requests, put, tuple(self._durations_s)
             ),
         }
 

@@ -2,7 +2,8 @@
 
 import pytest
 
-from helios_desktop.core.cluster.history.series import Series, catch_up_s
+from helios_desktop.core.cluster.history.series import Series
+from helios_desktop.core.cluster.history.trends import catch_up_s
 
 
 def series(*values: float, every_s: float = 5.0, gap_before: int | None = None) -> Series:

@@ -2,7 +2,8 @@
 
 import numpy as np
 
-from helios_desktop.core.cluster.history.series import SeriesKey, longest_gap_s
+from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.cluster.history.trends import longest_gap_s
 from helios_desktop.core.model.observation import Cause, Kind, Phase
 from helios_desktop.core.sources.helios.subscription import PING_FRAME
 from tests.core.cluster.ingest.test_connection_stats_resume import numbered_status

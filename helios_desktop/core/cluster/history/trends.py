@@ -1,0 +1,51 @@
+"""What follows from a series: when a lag will be gone, and how long samples were missing."""
+
+from typing import Final
+
+import numpy as np
+
+from helios_desktop.core.cluster.history.series import Array, Sampled
+
+TREND_S: Final = 30.0
+"""The period that the trend of a lag is computed from: six status messages."""
+_MIN_TREND_SAMPLES: Final = 3
+_MIN_GAP_S: Final = 5.0
+
+
+def catch_up_s(lag: Sampled, at_s: float) -> float | None:
+    """Estimate in how many seconds a lag will be zero, if it keeps shrinking as it did in the `TREND_S` before `at_s`.
+
+    Returns 0 without a lag, and None if it does not shrink or there are too few samples.
+    """
+    times = lag.times_s
+    last = int(np.searchsorted(times, at_s, side="right"))
+    breaks_s = lag.breaks_s[lag.breaks_s <= at_s]
+    since_s = max(at_s - TREND_S, float(breaks_s[-1]) if len(breaks_s) else at_s - TREND_S)
+    first = int(np.searchsorted(times, since_s, side="left"))
+    if last - first < _MIN_TREND_SAMPLES:
+        return None
+    passed_s, values = times[first:last] - times[first], lag.values[first:last]
+    if values[-1] == 0:
+        return 0.0
+    # The slope of the line that fits the samples best (least squares).
+    spread_s = passed_s - passed_s.mean()
+    square = float(spread_s @ spread_s)
+    slope = float(spread_s @ values) / square if square else 0.0
+    return float(values[-1]) / -slope if slope < 0 else None
+
+
+SUMMED_UP_S: Final = 7.5
+"""A sample sums up at most this much time before it: one and a half status periods."""
+
+
+def longest_gap_s(times_s: Array, since_s: float, until_s: float) -> float:
+    """Return the longest part of a time in which samples are missing after the first one; 0 if none are.
+
+    times_s: sorted, in seconds since the epoch like the other two
+    """
+    steps_s = np.diff(times_s)
+    steps_s = steps_s[steps_s > 0]  # a downsampled series has its minimum and maximum at the same time
+    if not len(steps_s):
+        return 0.0
+    within_s = np.minimum(np.append(times_s[1:], until_s), until_s) - np.maximum(times_s, since_s)
+    return float(within_s[within_s > max(_MIN_GAP_S, 3 * float(np.median(steps_s)))].max(initial=0.0))

@@ -1,0 +1,56 @@
+"""The values of a histogram, which the Go gateway sends only if it is requested by name."""
+
+import json
+
+from helios_desktop.core.cluster.history.series import SeriesKey
+from helios_desktop.core.model.messages import CustomMetrics, Metric
+from helios_desktop.core.model.observation import Kind, Observation, Phase
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.polling import histograms_of, messages_to_poll
+from helios_desktop.core.sources.helios.rest import HISTOGRAM_SOURCE, RestCall
+from helios_desktop.core.sources.helios.timers import PollScheduler
+from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
+from tests.qt.real_cluster import RealCluster
+
+
+async def test_histogram_is_requested_by_its_escaped_name() -> None:
+    gateway = SmallGateway()
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        session.poll(frozenset({CustomMetrics}), ("a&node=b",))
+        await watcher.until_phase(Phase.LIVE)
+        await watcher.until(lambda: bool(watcher.answers))
+    assert gateway.calls[-1] == watcher.answers[0].source == "GET /admin/cluster/metrics?name=a%26node%3Db"
+
+
+def test_four_histograms_take_turns_although_they_are_not_found() -> None:
+    scheduler = PollScheduler()
+    scheduler.calls, scheduler.histograms = frozenset({RestCall.METRICS}), tuple("abcdef")
+    for turn, name in enumerate(["a", "b", "c", "d", "", "a"]):
+        due = scheduler.next_call(frozenset())
+        assert due is not None
+        read = scheduler.start(due.call, "token", due.at_ns)
+        assert (read.histogram, due.at_ns) == (name, turn * 6 * NS)
+        scheduler.end(read.number, 404 if name else 200, due.at_ns)
+
+
+def test_polled_means_are_one_line_and_leave_the_other_metrics_alone() -> None:
+    cluster = RealCluster()
+    cluster.open()
+    story, metric = cluster.story, {"name": "put_s", "type": "histogram", "value": 2}
+    name = next(iter(story.monitor.state.observers))
+    for observations in ([0.25, 1.5], [2]):
+        cluster.run(30)
+        story.frame(name, "custom_metrics", {"put_s": metric})
+        observer = story.monitor.state.observers[name]
+        assert CustomMetrics in messages_to_poll(story.monitor.state, observer, story.now_ns)
+        assert histograms_of(observer) == ("put_s",)
+        text = json.dumps(metric | {"observations": observations})
+        story.see(Observation(name, 1, story.now_ns, Kind.REST, text, f"{HISTOGRAM_SOURCE}put_s", 200))
+        assert story.monitor.state.observers[name].report.metrics is observer.report.metrics
+    series = story.monitor.series.get(SeriesKey("mean", "put_s", "value", name))
+    assert series is not None
+    assert (series.values.tolist(), series.breaks_s.tolist()) == ([0.875, 2], [])
+
+
+def test_message_calls_the_value_of_a_histogram_a_count() -> None:
+    assert CustomMetrics({"put_s": Metric("histogram", 11)}).summary("") == "count of put_s 11"

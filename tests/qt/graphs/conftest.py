@@ -1,0 +1,33 @@
+"""A panel of graphs in a window of its own."""
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.qt.graphs.actions import GraphActions
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.view import ViewContext
+
+
+@pytest.fixture
+def view(qapp: QApplication) -> ViewContext:
+    return ViewContext(DARK, TimeStyle.UTC)
+
+
+@pytest.fixture
+def panel(qtbot: QtBot, view: ViewContext, settings: QSettings) -> GraphsPanel:
+    """Return a panel in a window of 1 000 pixels, which pauses the view as the main window does."""
+    made = GraphsPanel(view, settings)
+    qtbot.addWidget(made)
+    made.resize(1_000, 300)
+    made.set_heights(2, 100)
+    made.show()
+    return made
+
+
+@pytest.fixture
+def actions(panel: GraphsPanel) -> GraphActions:
+    return GraphActions(panel)

@@ -1,0 +1,59 @@
+"""Feeds a panel of graphs, and reads what it shows."""
+
+from PySide6.QtCore import QPoint, Qt
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.graphs.graph import GraphRow
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from tests.qt.recordings import go_on
+from tests.qt.scene import NS, Story
+
+NBSP = "\N{NO-BREAK SPACE}"
+
+
+def latency_report(story: Story, p99_ms: float, rpc: str = "append_entries") -> None:
+    stats = {"count": 9, "avg_value_ms": p99_ms, "min_value_ms": 0.1, "max_value_ms": 900.0}
+    stats |= {"p50_value_ms": p99_ms / 4, "p90_value_ms": p99_ms / 2, "p99_value_ms": p99_ms}
+    faster = stats | {"p50_value_ms": 0.5, "p99_value_ms": 2.0}
+    peers = {name: {"peer_id": name, rpc: one} for name, one in (("node2", stats), ("node3", faster))}
+    story.frame("node1", "latency", {"aggregated": {rpc: stats}, "peers": peers})
+
+
+def run(story: Story, seconds: int, p99_ms: float = 4.0) -> None:
+    """Let time pass with a status every 5 s, one commit per second, and a latency every second."""
+    for _second in range(seconds):
+        go_on(story, 1, nodes=("node1", "node2", "node3") if story.now_s % 5 == 0 else ())
+        latency_report(story, p99_ms)
+
+
+def drawn(panel: GraphsPanel) -> GraphsPanel:
+    """Return the panel as the next paint would find it."""
+    QApplication.sendPostedEvents(panel)
+    return panel
+
+
+def graph(panel: GraphsPanel, key: str = "latency") -> GraphRow:
+    return drawn(panel).selection.graphs[key]
+
+
+def labels(panel: GraphsPanel) -> set[str]:
+    drawn(panel)._load_pyqtgraph()
+    return {text for text, _place in panel.plots[0].labels}
+
+
+def reading(panel: GraphsPanel, key: str = "latency") -> tuple[str, str]:
+    found = graph(panel, key).reading
+    return found.value.replace(NBSP, " "), " ".join(found.detail.split())
+
+
+def place(panel: GraphsPanel, at_s: float, y: int = 80) -> QPoint:
+    """Return the pixel of a time in the first graph."""
+    start_ns, end_ns = drawn(panel).visible_ns()
+    area = panel.area_of(drawn(panel).graphs[0])
+    return QPoint(round(area.left() + (at_s * NS - start_ns) / (end_ns - start_ns) * area.width()), y)
+
+
+def drag(panel: GraphsPanel, first_s: float, last_s: float) -> None:
+    QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=place(panel, first_s))
+    QTest.mouseRelease(panel, Qt.MouseButton.LeftButton, pos=place(panel, last_s))

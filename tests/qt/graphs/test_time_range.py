@@ -1,0 +1,219 @@
+"""The time range of the graphs: how it is selected, its extremes, and its axis."""
+
+import time
+from collections.abc import Iterator
+from unittest import mock
+
+import pyqtgraph as pg
+import pytest
+from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
+from PySide6.QtGui import QGuiApplication, QWheelEvent
+from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtWidgets import QApplication
+from pytestqt.qtbot import QtBot
+
+from helios_desktop.core.cluster.projection import blank_projection
+from helios_desktop.core.graphs.graph import GraphRow, VisibleData
+from helios_desktop.core.graphs.periods import Period
+from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.qt.graphs.actions import GraphActions
+from helios_desktop.qt.graphs.panel import GraphsPanel
+from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.flat_button import FlatButton
+from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run
+from tests.qt.scene import NS, START_S, Story
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
+
+
+def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 30)
+    view.show(live.monitor)
+    first = drawn(panel).visible_ns()
+    run(live, 5)
+    panel.refresh()
+    assert drawn(panel).visible_ns()[1] - first[1] == pytest.approx(5 * NS, abs=NS)
+    view.pause(True)
+    paused = drawn(panel).visible_ns()
+    run(live, 5)
+    panel.refresh()
+    assert drawn(panel).visible_ns() == paused
+
+
+def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 20)
+    run(live, 30, p99_ms=3.0)
+    view.show(live.monitor)
+    graph(panel).update(drawn(panel).data._replace(studied=(START_S + 25, START_S + 40)))
+    assert reading(panel) == ("3 ms", "no rise")
+
+
+def test_value_of_the_studied_time_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 30)
+    view.show(live.monitor)
+    graph(panel).update(drawn(panel).data._replace(studied=(START_S - 60, START_S + 30)))
+    assert reading(panel) == ("4 ms", "")
+
+
+def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    view.show(live.monitor)
+    projection = blank_projection(0)
+    for observation in read_run(RECORDINGS / f"single-killed{SUFFIX}").product:
+        projection.apply(observation)
+    state = projection.state
+    commits = GraphRow(next(one.definition for one in drawn(panel).graphs if one.definition.is_low_bad))
+    (incident,) = state.open_incidents
+    scale = TimeScale(incident.since_ns - 60 * NS, state.now_ns, 500)
+    period = Period(scale.since_ns, scale.until_ns, state, projection.series, ())
+    studied = incident.since_ns / NS, (incident.over_ns or 0) / NS
+    commits.update(VisibleData([period], scale, state.now_ns, state, studied=studied))
+    assert commits.reading.value == ""
+    assert commits.reading.detail.endswith("s without data")
+
+
+def test_drag_selects_a_time_range_and_double_click_resets_it(
+    panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
+) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    selected = QSignalSpy(panel.range_selected)
+    drag(panel, START_S + 10, START_S + 30)
+    assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
+    assert not view.is_paused
+    qtbot.waitUntil(lambda: selected.count() == 1)
+    assert selected.at(0)[0][0] == drawn(panel).visible_ns()[0]
+    assert reading(panel) == ("4 ms", ""), "nothing outside of the range is in view"
+    QTest.mouseDClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(500, 80))
+    assert panel.range.selected is None
+    qtbot.waitUntil(lambda: selected.count() == 2)
+    assert selected.at(1) == [None]
+
+
+def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
+    nothing = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
+    wheel = QWheelEvent(QPointF(at), panel.mapToGlobal(QPointF(at)), QPoint(), QPoint(0, 120), *nothing, False)
+    QApplication.sendEvent(panel, wheel)
+    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] == pytest.approx(0.8 * length_ns, rel=0.01)
+    assert abs(place(panel, START_S + 20).x() - at.x()) <= 1
+
+
+def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    first = drawn(panel).visible_ns()
+    QTest.keyClick(panel, Qt.Key.Key_Left)
+    assert drawn(panel).visible_ns()[1] < first[1]
+    QTest.keyClick(panel, Qt.Key.Key_Plus)
+    assert drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0] < first[1] - first[0]
+    QTest.keyClick(panel, Qt.Key.Key_Escape)
+    assert panel.range.selected is None
+
+
+def test_range_button_shows_and_changes_the_range(
+    panel: GraphsPanel, view: ViewContext, live: Story, settings: QSettings, qtbot: QtBot
+) -> None:
+    button = FlatButton(opens=True)
+    qtbot.addWidget(button)
+    menu = RangeMenu(button, panel.range, lambda: None)
+    panel.range.changed.connect(lambda: menu.show_range(view.times))
+    view.show(live.monitor)
+    assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
+    menu.show_range(view.times)
+    assert button.text() == "1\xa0min"
+    next(action for action in menu.actions() if action.text() == "1\xa0h").trigger()
+    assert button.text() == "1\xa0h"
+    assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
+    assert GraphsPanel(view, settings).range.length_s == 3_600
+    panel.range.select(START_S, START_S + 90)
+    assert button.text() == "22:13:20 \N{EN DASH} 22:14:50"
+
+
+def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
+    run(live, 50)
+    view.show(live.monitor)
+    actions.ask_range()
+    dialog = drawn(panel).findChild(RangeDialog)
+    assert isinstance(dialog, RangeDialog)
+    dialog.start.setText("22:13:40")
+    dialog.end.setText("22:13:30")
+    dialog.accept()
+    assert "after the start" in dialog.problem.text()
+    dialog.end.setText("2023-11-14 22:13:50")
+    dialog.accept()
+    assert panel.range.selected == (START_S + 20, START_S + 30)
+
+
+@pytest.fixture
+def berlin() -> Iterator[None]:
+    with mock.patch.dict("os.environ", TZ="CET-1CEST,M3.5.0,M10.5.0/3"):
+        time.tzset()
+        yield
+    time.tzset()
+
+
+@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@pytest.mark.usefixtures("berlin")
+def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(panel: GraphsPanel) -> None:
+    summer_s = START_S - 30 * 86_400
+    shown, known = (summer_s, summer_s + 60), (summer_s - 86_400, START_S)
+    RangeDialog(panel, panel.range, shown, known, TimeStyle.LOCAL).accept()
+    assert panel.range.selected == shown
+
+
+def times_on_axis(panel: GraphsPanel) -> list[str]:
+    with mock.patch.object(pg.AxisItem, "drawPicture") as draw:
+        drawn(panel)._load_pyqtgraph()
+        assert panel._time_axis is not None
+        panel._time_axis.grab()
+    return [text.replace(NBSP, "").replace("\N{MINUS SIGN}", "-") for *_, text in draw.call_args.args[-1]]
+
+
+@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@pytest.mark.usefixtures("berlin")
+@pytest.mark.parametrize(
+    ("times", "span_s", "expected"),
+    [
+        (TimeStyle.UTC, 2, "22:13:19.500"),
+        (TimeStyle.UTC, 500, "22:08 22:10 22:12"),
+        (TimeStyle.LOCAL, 86_400, "06:00 12:00 18:00"),
+        (TimeStyle.LOCAL, 4 * 86_400, "11-12 11-13"),
+        (TimeStyle.RELATIVE, 500, "-4min -2min"),
+    ],
+)
+def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle, span_s: int, expected: str) -> None:
+    panel.view.set_appearance(DARK, times)
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - span_s, START_S)
+    assert expected in " ".join(times_on_axis(panel))
+
+
+@pytest.mark.parametrize("span_s", [60, 300, 600, 3_600])
+def test_narrow_axis_has_several_times(panel: GraphsPanel, live: Story, span_s: int) -> None:
+    panel.resize(560, panel.height())
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - span_s, START_S)
+    assert len(times_on_axis(panel)) >= 2
+
+
+@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@pytest.mark.usefixtures("berlin")
+def test_copied_times_keep_their_offsets_when_summer_time_ends(panel: GraphsPanel, actions: GraphActions) -> None:
+    panel.view.set_appearance(DARK, TimeStyle.LOCAL)
+    with mock.patch.object(GraphRow, "values", return_value=[(1_698_539_400, "a", 1), (1_698_543_000, "a", 1)]):
+        actions.copy_data(graph(panel))
+    assert QGuiApplication.clipboard().text().splitlines()[1:] == [
+        f"2023-10-29 02:30:00.000+0{hours}:00\t1.0" for hours in (2, 1)
+    ]
+
+
+def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, live: Story) -> None:
+    panel.view.show(live.monitor)
+    panel.range.select(START_S - 500, START_S)
+    before = set(times_on_axis(panel))
+    panel.point((START_S - 200) * NS)
+    assert before - set(times_on_axis(panel)) == {"22:10"}
