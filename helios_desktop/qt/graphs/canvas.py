@@ -200,7 +200,8 @@ class GraphCanvas(QWidget):
     @property
     def graphs(self) -> list[GraphRow]:
         """The graphs that are shown, from top to bottom."""
-        return [graph for graph in self._fitting if graph.definition.key == self.enlarged] or self._fitting
+        fitting = self._fitting
+        return [graph for graph in fitting if graph.definition.key == self.enlarged] or fitting
 
     def enlarge(self, key: str | None) -> None:
         """Give one graph the room of all; None to show all again."""
@@ -233,8 +234,8 @@ class GraphCanvas(QWidget):
     @property
     def axis_area(self) -> QRectF:
         """The time axis, with the zone in the gutter."""
-        top = self.lanes_px + _LANES_GAP_PX + len(self._fitting) * (self._graph_px + GAP_PX)
-        return QRectF(0, top - (GAP_PX if self.graphs else 0), self.gutter + self._plot_px, AXIS_PX)
+        top = self.lanes_px + _LANES_GAP_PX + max(0, len(self._fitting) * (self._graph_px + GAP_PX) - GAP_PX)
+        return QRectF(0, top, self.gutter + self._plot_px, AXIS_PX)
 
     @property
     def gutter(self) -> int:

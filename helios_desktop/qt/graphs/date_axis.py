@@ -8,7 +8,7 @@ import pyqtgraph as pg
 from pyqtgraph.graphicsItems.DateAxisItem import TickSpec, ZoomLevel, makeMSStepper, makeSStepper
 from PySide6.QtCore import QRectF, Qt
 from PySide6.QtGui import QFontMetrics, QPainter
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QGraphicsScene, QWidget
 
 from helios_desktop.core.graphs.time_axis import TimeScale, tick_text
 from helios_desktop.core.model.formatting import TimeStyle, tick_time_text
@@ -60,7 +60,6 @@ class DateAxis(pg.DateAxisItem):
     def avoid(self, covered: Sequence[QRectF]) -> None:
         """Leave out the labels that touch these areas of the scene."""
         self._covered, self.picture = [self.mapRectFromScene(area) for area in covered], None
-        self.update()
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
         """Return each step in seconds with its round times, or with round ages."""
@@ -79,7 +78,7 @@ class DateAxis(pg.DateAxisItem):
 
 
 class TimeView(pg.GraphicsView):
-    """A transparent view whose `box` has seconds since the epoch as its x. Its parent handles the mouse."""
+    """A transparent view whose `box` has seconds since the epoch as its x. Its parent handles mouse and repaints."""
 
     def __init__(self, parent: QWidget | None) -> None:
         super().__init__(parent, background=None)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -87,6 +86,9 @@ class TimeView(pg.GraphicsView):
             part.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
         self.setStyleSheet("background: transparent")
+        # Items invalidate themselves while they are painted, which would paint each frame four times.
+        self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
+        self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
         self.box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, defaultPadding=0)
         self.box.disableAutoRange()
         self.scene().addItem(self.box)

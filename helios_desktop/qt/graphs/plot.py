@@ -39,6 +39,7 @@ class Plot(TimeView):
         super().__init__(parent)
         self._axis: Any = pg.AxisItem("left", pen=pg.mkPen(None), linkView=self.box, maxTickLength=0)
         self._axis.setStyle(tickAlpha=0, tickTextOffset=NAME_GAP_PX, hideOverlappingLabels=False)
+        self._axis.autoSIPrefix = False  # it lays out the title of the axis again with each range
         self.scene().addItem(self._axis)
         self._items: defaultdict[str, list[Any]] = defaultdict(list)
         self._used = Counter[str]()
@@ -62,6 +63,7 @@ class Plot(TimeView):
             self.box.setXRange(scale.since_ns / NS, scale.until_ns / NS)
         else:
             self.box.linkedXChanged()  # a link goes by the position on the screen, and does not notice a move
+        self.box.updateMatrix()  # now, since a new label takes its size from it
         ticks = [(low + share * (top - low), text) for share, text in legend.ticks()]
         self._axis.setWidth(area.left())
         self._axis.setGeometry(QRectF(0, _GAP_PX - 1, area.left(), area.height() + 2))
@@ -193,14 +195,18 @@ class Plot(TimeView):
             # A label across another band could be taken for that one's, which only the longest outage is worth.
             others = [x for band in bands if band != (left, right) for x in band]
             clear = [(x, way) for x, way in sides if not any(0 < (other - x) * way < reach for other in others)]
-            self._label(outage.text, theme.critical_text, clear + sides * (outage is outages[0]), rows)
+            self._label(outage.text, theme.critical_text, clear + sides if outage is outages[0] else clear, rows)
         if not graph.lines:
             return
         edges = [(0, 1), (area.width(), -1)]
         if definition.high < graph.axis.top:
             y = area.height() * (1 - graph.axis.share(definition.high))
             self._label(definition.high_text, theme.text_tertiary, edges[::-1], [y - px + 2, y + px])
-        words = (definition.title * self._legend.is_title_cut, "Log scale" * graph.axis.is_log, definition.caption)
+        words = (
+            definition.title if self._legend.is_title_cut else "",
+            "Log scale" if graph.axis.is_log else "",
+            definition.caption,
+        )
         for text in filter(None, words):
             self._label(text, theme.text_tertiary, edges, [px + 2, area.height() - px])
 

@@ -80,7 +80,8 @@ async def test_messages_have_the_documented_keys_and_types(serve: Serve, until: 
         assert set(stats) == guide_keys | {"p50_value_ms", "p90_value_ms", "p99_value_ms"}
         assert stats["min_value_ms"] <= stats["p50_value_ms"] <= stats["p99_value_ms"] <= stats["max_value_ms"]
     for metric in seen["custom_metrics"]["data"].values():
-        assert set(metric) == {"type", "help", "value"}
+        added = {"observations"} if metric["type"] == "histogram" else set()
+        assert set(metric) == {"type", "help", "value"} | added
 
 
 async def test_first_message_is_the_status_of_the_requested_node(served: Served) -> None:

@@ -12,7 +12,7 @@ import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
 from PySide6.QtGui import QAction, QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QFileDialog
+from PySide6.QtWidgets import QApplication, QFileDialog
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
@@ -29,6 +29,7 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
 from helios_desktop.qt.graphs.graph_list import listed_graphs
 from helios_desktop.qt.graphs.history import History
+from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
@@ -591,3 +592,17 @@ def test_linked_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live:
         panel.enlarge(enlarged)
         for plot in drawn(panel).plots[: len(panel.graphs)]:
             assert plot.box.viewRange()[0] == pytest.approx([START_S - 100, START_S], abs=0.001)
+
+
+def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: QtBot) -> None:
+    run(live, 20)
+    panel.view.show(live.monitor)
+    qtbot.waitUntil(lambda: bool(panel.plots))
+    run(live, 2, p99_ms=900)  # another axis, and a new label
+    panel.redraw()
+    with mock.patch.object(Legend, "paint", autospec=True, side_effect=Legend.paint) as paint:
+        for _turn in range(6):
+            QApplication.processEvents()
+    assert paint.call_count == len(panel.graphs)
+    shown = panel.screen().grabWindow(panel.winId()).toImage()
+    assert shown == panel.grab().toImage().convertToFormat(shown.format())

@@ -11,7 +11,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.model.json_codec import DECODE_ERRORS, decode_as
 from helios_desktop.core.model.messages import (
     PUSHED,
     Body,
@@ -55,7 +55,7 @@ from helios_desktop.core.sources.helios.apply_message import (
     apply_status,
     latency_by_peer,
 )
-from helios_desktop.core.sources.helios.codec import decode, decode_as, decode_body
+from helios_desktop.core.sources.helios.codec import decode, decode_body
 from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from helios_desktop.core.sources.helios.rest import BODY_TYPES, HISTOGRAM_SOURCE, RAFT_NOT_ENABLED
 from helios_desktop.core.sources.helios.subscription import Ping, Subscribe, Unsubscribe, decode_request
