@@ -5,6 +5,7 @@ import sys
 from collections.abc import Callable
 from itertools import count
 from pathlib import Path
+from typing import Any
 from unittest import mock
 
 import msgspec
@@ -29,7 +30,6 @@ from helios_desktop.core.recordings.replay import open_replay
 from helios_desktop.qt.graphs.actions import GraphActions, ValuesDialog
 from helios_desktop.qt.graphs.graph_list import listed_graphs
 from helios_desktop.qt.graphs.history import History
-from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
@@ -598,11 +598,13 @@ def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: Q
     run(live, 20)
     panel.view.show(live.monitor)
     qtbot.waitUntil(lambda: bool(panel.plots))
-    run(live, 2, p99_ms=900)  # another axis, and a new label
-    panel.redraw()
-    with mock.patch.object(Legend, "paint", autospec=True, side_effect=Legend.paint) as paint:
-        for _turn in range(6):
-            QApplication.processEvents()
-    assert paint.call_count == len(panel.graphs)
+    scene: Any = panel.plots[0].scene()
+    for p99_ms in (4, 900):  # the second frame has another axis, and a new label
+        run(live, 2, p99_ms)
+        panel.redraw()
+        with mock.patch.object(scene, "prepareForPaint", wraps=scene.prepareForPaint) as paint:
+            for _turn in range(6):
+                QApplication.processEvents()
+    assert paint.call_count == 1
     shown = panel.screen().grabWindow(panel.winId()).toImage()
     assert shown == panel.grab().toImage().convertToFormat(shown.format())
