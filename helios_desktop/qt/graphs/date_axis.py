@@ -8,16 +8,17 @@ import pyqtgraph as pg
 from pyqtgraph.graphicsItems.DateAxisItem import TickSpec, ZoomLevel, makeMSStepper, makeSStepper
 from PySide6.QtCore import QRectF, Qt
 from PySide6.QtGui import QFontMetrics, QPainter
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QGraphicsScene, QWidget
 
 from helios_desktop.core.graphs.time_axis import TimeScale, tick_text
-from helios_desktop.core.model.formatting import TimeStyle
+from helios_desktop.core.model.formatting import TimeStyle, tick_time_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.qt.graphs.legend import Look
 from helios_desktop.qt.style.theme import ui_font
 
-_ROOM: Final = "0" * 18
-"""Ticks are at least as far apart as this text is wide."""
+_ROOM_DIGITS: Final = 18
+"""Ticks are at least this many digits apart, unless the axis then has room for fewer than `_WANTED_TICKS`."""
+_WANTED_TICKS: Final = 6
 _STEPS: Final = {
     math.inf: TickSpec(86_400, makeSStepper(86_400), "", [1, 2, 7]),
     43_200: TickSpec(3_600, makeSStepper(3_600), "", [1, 2, 3, 6, 12]),
@@ -33,7 +34,7 @@ class DateAxis(pg.DateAxisItem):
 
     def __init__(self, box: pg.ViewBox) -> None:
         super().__init__(pen=pg.mkPen(None), maxTickLength=0)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
-        self.zoomLevels: Any = {longest_s: ZoomLevel([step], _ROOM) for longest_s, step in _STEPS.items()}
+        self.autoSIPrefix = False  # it lays out the title of the axis again with each range
         self._times, self._now_s = TimeStyle.UTC, 0.0
         self._covered: Sequence[QRectF] = ()
         self.linkToView(box)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -43,6 +44,13 @@ class DateAxis(pg.DateAxisItem):
         """Fill this area of the scene. Relative times are counted back from `now_ns`."""
         self._times, self._now_s, font = look.times, now_ns / NS, ui_font(look.measures.axis)
         self.utcOffset = None if look.times is TimeStyle.LOCAL else 0
+        digits = min(_ROOM_DIGITS, int(area.width() / _WANTED_TICKS / QFontMetrics(font).horizontalAdvance("0")))
+        self.zoomLevels: Any = {
+            longest_s: ZoomLevel(
+                [step], "0" * max(digits, len(tick_time_text(now_ns, step.spacing, TimeStyle.UTC)) + 1)
+            )
+            for longest_s, step in _STEPS.items()
+        }
         offset = max(0, round(area.height() - QFontMetrics(font).height()) // 2)
         self.setStyle(tickFont=font, tickAlpha=0, tickTextOffset=offset, hideOverlappingLabels=True)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
         self.setTextPen(look.theme.text_tertiary)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -52,7 +60,6 @@ class DateAxis(pg.DateAxisItem):
     def avoid(self, covered: Sequence[QRectF]) -> None:
         """Leave out the labels that touch these areas of the scene."""
         self._covered, self.picture = [self.mapRectFromScene(area) for area in covered], None
-        self.update()
 
     def tickValues(self, first_s: float, last_s: float, size: float) -> Any:
         """Return each step in seconds with its round times, or with round ages."""
@@ -71,7 +78,7 @@ class DateAxis(pg.DateAxisItem):
 
 
 class TimeView(pg.GraphicsView):
-    """A transparent view whose `box` has seconds since the epoch as its x. Its parent handles the mouse."""
+    """A transparent view whose `box` has seconds since the epoch as its x. Its parent handles mouse and repaints."""
 
     def __init__(self, parent: QWidget | None) -> None:
         super().__init__(parent, background=None)  # type: ignore[no-untyped-call]  # pyqtgraph has no types
@@ -79,6 +86,9 @@ class TimeView(pg.GraphicsView):
             part.setFocusPolicy(Qt.FocusPolicy.NoFocus)
         self.setAttribute(Qt.WidgetAttribute.WA_TransparentForMouseEvents)
         self.setStyleSheet("background: transparent")
+        # Items invalidate themselves while they are painted, which would paint each frame four times.
+        self.setViewportUpdateMode(self.ViewportUpdateMode.NoViewportUpdate)
+        self.scene().setItemIndexMethod(QGraphicsScene.ItemIndexMethod.NoIndex)  # all items move in each frame
         self.box: Any = pg.ViewBox(enableMenu=False, enableMouse=False, defaultPadding=0)
         self.box.disableAutoRange()
         self.scene().addItem(self.box)
