@@ -238,9 +238,9 @@ class TimelineHeader(QWidget):
             group.addButton(button)
             row.addWidget(button)
         self.tabs[self._tab].setChecked(True)
-        row.addWidget(self.message, 1)
+        row.addWidget(self.message, 2)
         for control in (self.search_button, self.search, self.nodes, self.export, self.more_graphs):
-            row.addWidget(control, 4 if control is self.search else 0)
+            row.addWidget(control, 3 if control is self.search else 0)
         self.message.setAlignment(Qt.AlignmentFlag.AlignRight | Qt.AlignmentFlag.AlignVCenter)
         self.more_graphs.hide()
         for named in (self.search_button, self.more_graphs):
