@@ -69,8 +69,8 @@ def _add_incidents(lines: dict[tuple[str, int], str], events: Iterable[Event]) -
 
 
 def _members(health: ClusterHealth, state: ClusterState) -> list[str]:
-    """Return a line for each member, those that are lost first, and an empty line."""
-    members = sorted(health.members.values(), key=lambda member: (not member.is_lost, member.id))
+    """Return a line for each member, in the order of their names, and an empty line."""
+    members = sorted(health.members.values(), key=lambda member: member.id)
     width = max((len(printable(member.id)) for member in members), default=0)
     return [f"  {printable(member.id):{width}}  {_member_status(member, state)}" for member in members] + [""]
 

@@ -2,7 +2,10 @@
 
 import asyncio
 
-from helios_desktop.cli.overview import show_overview
+from msgspec.structs import replace
+
+from helios_desktop.cli.overview import _members, show_overview
+from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.observation import Phase, tick
 from tests.cli.scripted import START_NS, STATUS, OutputStream, monitor_of, phase
 from tests.core.sources.etcd.captures import observations
@@ -57,3 +60,12 @@ async def test_overview_says_what_is_not_seen_without_metrics() -> None:
     await asyncio.wait({showing})
     assert out.getvalue().count("No metrics from a, b and c. ") == 1
     assert "--metrics-port" in out.getvalue()
+
+
+def test_lost_member_keeps_its_place() -> None:
+    cluster = PolledCluster(3)
+    cluster.run(3)
+    health = cluster.state.health
+    lost = replace(health.members["b"], reachability=Reachability.UNREACHABLE)
+    lines = _members(replace(health, members={**health.members, "b": lost}), cluster.state)
+    assert lines[1].startswith("  b  ✖")

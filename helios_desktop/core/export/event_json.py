@@ -9,7 +9,8 @@ from typing import Any, Final
 
 import msgspec
 
-from helios_desktop.core.model.event import Event, summary
+from helios_desktop.core.export.timeline_row import row_of_event
+from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import CustomMetrics, StateChange
@@ -39,7 +40,7 @@ def event_record(event: Event) -> dict[str, object]:
         "timestamp": event.timestamp or received_at,
         "received_at": received_at,
         "reported_by": event.observer,
-        "summary": plain_numbers(summary(event)),
+        "summary": plain_numbers(row_of_event(event, {}).text),
         "data": data,
     }
     if extra:

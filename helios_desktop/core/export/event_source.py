@@ -95,7 +95,8 @@ class _SentenceSearch:
     def count_observations(self) -> Iterator[RecordingCounts]:
         counted = RecordingCounts({}, None, None)
         for block in self.observations():
-            counted = _add_counts(counted, Counter(one.kind.value for one in block), [one.received_ns for one in block])
+            by_kind = Counter(observation.kind.value for observation in block)
+            counted = _add_counts(counted, by_kind, [observation.received_ns for observation in block])
             yield counted
 
 

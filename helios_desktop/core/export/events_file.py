@@ -135,13 +135,9 @@ def row_line(row: TimelineRow, file_format: Format, zone: tzinfo | None) -> str:
         return csv_line(row, zone) if file_format is Format.CSV else row.as_markdown(zone)
     if file_format is Format.FRAMES:
         return "" if event is None or event.observation.kind is Kind.TICK else frame_line(event.observation)
-    said = {"type": row.type, "severity": row.severity.name.lower(), "summary": plain_numbers(row.counted_text)}
     if file_format is Format.LOG:
-        return (
-            log_line(event, zone, row.earlier)
-            if event
-            else f"{_datetime(row.at_ns, zone):%Y/%m/%d %H:%M:%S} {json_line(said)}"
-        )
+        return log_line(row, zone)
+    said = {"type": row.type, "severity": row.severity.name.lower(), "summary": plain_numbers(row.counted_text)}
     at = format_timestamp(row.at_ns)
     bare = {"node": None, "timestamp": at, "received_at": at, "reported_by": "", "data": None, "derived": True}
     return json_line({**(event_record(event) if event else bare), **said})
@@ -158,7 +154,7 @@ def _line_blocks(reader: SourceReader, request: ExportRequest) -> Iterator[list[
         said: dict[object, str] = {}
         yield from ([row_line(row, file_format, zone) for row in _news(block, said)] for block in reader.events())
     elif file_format is Format.LOG:
-        yield from ([log_line(event, zone) for event in block] for block in reader.events())
+        yield from ([log_line(row_of_event(event, {}), zone) for event in block] for block in reader.events())
     else:
         yield from ([json_line(event_record(event)) for event in block] for block in reader.events())
 
@@ -196,16 +192,18 @@ def frame_line(observation: Observation) -> str:
     return json_line(record)
 
 
-def log_line(event: Event, zone: tzinfo | None, earlier: int = 0) -> str:
+def log_line(row: TimelineRow, zone: tzinfo | None) -> str:
     """Return the line that the documented Go client logs: the time in seconds, and the message with sorted keys.
 
-    `node` is added, because most messages do not name theirs. An event that is not a received message has the same
-    format, with `reported_by`, and with `derived` if inferred. `earlier` counts the repeats of a folded row.
+    `summary` is added, and `node`, because most messages do not name theirs. An event that is not a received message
+    has the same format, with `reported_by`, and with `derived` if inferred. `earlier` counts the folded repeats.
     """
-    added = {key: value for key, value in (("node", event.node), ("earlier", earlier)) if value}
-    text = _encode_sorted(_logged_message(event) | added).decode()
+    event = row.event
+    message = _logged_message(event) if event else {"type": row.type, "severity": row.severity.name.lower()}
+    added = {"summary": plain_numbers(row.text), "node": event and event.node, "earlier": row.earlier}
+    text = _encode_sorted(message | {key: value for key, value in added.items() if value}).decode()
     escaped = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], text)
-    return f"{_datetime(event.at_ns, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"
+    return f"{_datetime(row.at_ns, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"
 
 
 def _logged_message(event: Event) -> dict[str, Any]:

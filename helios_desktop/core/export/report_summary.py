@@ -13,11 +13,10 @@ from helios_desktop.core.cluster.state import ClusterState, RoleSpan
 from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event import summary as event_summary
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.incident import Ending, Fault, Incident, Outage
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.sentences import as_sentence
 from helios_desktop.core.sources.registry import SOURCES
 

@@ -15,7 +15,10 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
 
 MARKDOWN_HEADER: Final = "| Time | Severity | Node | Event | Duration |\n|---|---|---|---|---|\n"
-_MARKUP: Final = re.compile(r"[\\`*_\[\]<>|~&@]")
+_MARKUP: Final = re.compile(r"[\\`*_\[\]<>|~&]")
+_WORD_OR_SIGN: Final = re.compile(r"[^\s\\`|<>\[\]()]+|\S")
+_LINK: Final = re.compile(r"//|www\.|@|\w\.[^\W\d]{2}", re.IGNORECASE)
+"""What tickets and chats make a link of: a URL, a mail address, a mention or a domain."""
 
 
 class TimelineRow(NamedTuple):
@@ -50,8 +53,14 @@ class TimelineRow(NamedTuple):
     @property
     def subject(self) -> str:
         """Its nodes; otherwise the server that it is about, or `cluster`."""
-        is_of_server = self.event is not None and not self.event.is_derived
-        return ", ".join(self.nodes) or (self.observer if is_of_server else "") or "cluster"
+        server = "" if self.event is None or self.event.is_derived else subject_of(self.event, {})
+        return ", ".join(self.nodes) or server or "cluster"
+
+    @property
+    def searched_text(self) -> str:
+        """The columns in which the filter looks for words and patterns."""
+        details = "" if self.event is None else summary(self.event)
+        return SEPARATOR.join((self.text, self.duration, details, self.type, *self.nodes))
 
     def time(self, zone: tzinfo | None) -> str:
         """Return the time as `2026-12-23 03:12:09.250+01:00`. A `zone` of None is local time."""
@@ -68,10 +77,7 @@ class TimelineRow(NamedTuple):
             and any(chosen.matches_names(node, self.observer) for node in self.nodes or ("",))
         ):
             return False
-        if matcher.is_empty:
-            return True
-        details = "" if self.event is None else summary(self.event)
-        return matcher.matches(SEPARATOR.join((self.text, self.duration, details, self.type, *self.nodes)), raw)
+        return matcher.is_empty or matcher.matches(self.searched_text, raw)
 
     def as_text(self, zone: tzinfo | None) -> str:
         """Return a line for the clipboard, without its end."""
@@ -79,10 +85,15 @@ class TimelineRow(NamedTuple):
         return plain_numbers("  ".join(filter(None, parts)))
 
     def as_markdown(self, zone: tzinfo | None) -> str:
-        """Return a line of the table that `MARKDOWN_HEADER` begins. Markup from a server is escaped."""
+        """Return a line of the table that `MARKDOWN_HEADER` begins. Markup and links from a server are inactive."""
         text = f"↳ {self.text}" if self.is_inside else self.counted_text
         cells = self.time(zone), self.severity.name.lower(), one_line(self.subject), text, self.duration
-        return "| " + " | ".join(_MARKUP.sub(r"\\\g<0>", plain_numbers(cell)) for cell in cells) + " |\n"
+        return "| " + " | ".join(_WORD_OR_SIGN.sub(_inactive, plain_numbers(cell)) for cell in cells) + " |\n"
+
+
+def _inactive(word: re.Match[str]) -> str:
+    # Some renderers look for links after they have removed the backslashes, but none does so in code.
+    return f"`{word[0]}`" if _LINK.search(word[0]) else _MARKUP.sub(r"\\\g<0>", word[0])
 
 
 def event_words(event: Event, titles: Mapping[str, str]) -> tuple[str, str]:

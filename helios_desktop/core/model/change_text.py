@@ -79,7 +79,10 @@ def _words_about_cluster(body: object, subject: str) -> tuple[str, str] | None:
             took = "" if body.duration_ms is None else f" in {latency_text(body.duration_ms)}"
             return f"{subject} took a snapshot", f"at index {count_text(index)}{size}{took}"
         case StateChange() if body.new_state:
-            return _in_term(f"{subject} became {body.new_state.lower()}", body.term)
+            role = body.new_state.lower()
+            # "Became leader" is the sentence of the `leader_change` that follows from this.
+            verb = "reported its new role as" if role == "leader" else "became"
+            return _in_term(f"{subject} {verb} {role}", body.term)
         case LeaderLost():
             return f"{subject} lost leadership:", body.reason
         case PeerChange(event_type="added" | "removed"):

@@ -107,22 +107,13 @@ def with_synonyms(phrase: tuple[str, ...]) -> Phrases:
     return (phrase, *(tuple(tokens(name)) for name in types))
 
 
-def has_phrases(wanted: tuple[Phrases, ...], *texts: list[str]) -> bool:
-    """Return whether the tokens of the texts contain one of the alternatives for each searched phrase."""
-    return all(any(_has_phrase(phrase, text) for phrase in alternatives for text in texts) for alternatives in wanted)
+def spaced_tokens(text: str) -> str:
+    """Return the tokens of a text, each between spaces, so that a phrase can be found as a substring."""
+    return f" {' '.join(tokens(text))} "
 
 
-def _has_phrase(phrase: tuple[str, ...], text: list[str]) -> bool:
-    *whole, last = phrase
-    is_prefix = matches_as_prefix(last)
-    if not whole:
-        return last in text or (is_prefix and any(token.startswith(last) for token in text))
-    first, length = whole[0], len(whole)
-    return any(
-        token == last or (is_prefix and token.startswith(last))
-        for at, token in enumerate(text[length:])
-        if text[at] == first and text[at : at + length] == whole
-    )
+def _spaced_phrase(phrase: tuple[str, ...]) -> str:
+    return f" {' '.join(phrase)}{'' if matches_as_prefix(phrase[-1]) else ' '}"
 
 
 class PatternError(Exception):
@@ -134,6 +125,7 @@ class TextMatcher:
 
     def __init__(self, event_filter: EventFilter) -> None:
         self._phrases = tuple(with_synonyms(phrase) for phrase in phrases(event_filter.text))
+        self._spaced = [list(map(_spaced_phrase, alternatives)) for alternatives in self._phrases]
         self._pattern = _compile(event_filter.pattern) if event_filter.pattern else None
 
     @property
@@ -153,9 +145,13 @@ class TextMatcher:
 
         Raises `PatternError` if the pattern takes too long.
         """
-        if self._phrases and not (
-            self._may_match(f"{row}\n{raw}") and has_phrases(self._phrases, tokens(row), tokens(raw))
-        ):
+        if not self._phrases:
+            return self.matches_tokens(row, "")
+        return self._may_match(f"{row}\n{raw}") and self.matches_tokens(row, spaced_tokens(row) + spaced_tokens(raw))
+
+    def matches_tokens(self, row: str, spaced: str) -> bool:
+        """Like `matches`, for a row whose `spaced_tokens` are known."""
+        if not all(any(phrase in spaced for phrase in alternatives) for alternatives in self._spaced):
             return False
         if self._pattern is None:
             return True

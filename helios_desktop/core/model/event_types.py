@@ -229,6 +229,9 @@ _UNKNOWN_TYPE: Final = EventType(
     "A message of a type that this version does not know; it is kept unchanged. "
     "The server may be newer than this program: see its release notes.",
 )
+BEGIN_TYPES: Final = frozenset({"incident", "outage", "incident_noted"})
+INCIDENT_TYPES: Final = BEGIN_TYPES | {"incident_changed", "incident_resolved"}
+"""The events that report the beginning, the changes and the end of an incident."""
 PERIODIC_TYPES: Final = frozenset({"status", "status_update", "latency", "uptime", "custom_metrics", "pong"})
 """Messages that arrive regularly, whether anything has changed or not."""
 PERIODIC_LEFT_OUT: Final = "Periodic messages, like status and latency, are left out."

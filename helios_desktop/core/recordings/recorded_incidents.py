@@ -13,9 +13,8 @@ from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import PERIODIC_TYPES
+from helios_desktop.core.model.event_types import INCIDENT_TYPES, PERIODIC_TYPES
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.recordings.state_at import state_at, state_before
 
 

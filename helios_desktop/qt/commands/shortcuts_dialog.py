@@ -1,18 +1,21 @@
 """All keyboard shortcuts in one dialog."""
 
+from collections.abc import Iterable
 from typing import Final
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QGridLayout, QPushButton, QWidget
 
 from helios_desktop.qt.commands.actions import plain_title
-from helios_desktop.qt.commands.commands import MENUS, Commands
+from helios_desktop.qt.commands.commands import MENUS, Commands, shown_keys
 from helios_desktop.qt.style.style_sheet import GAP
 from helios_desktop.qt.widgets.dialogs import PADDING, ModalDialog
 from helios_desktop.qt.widgets.labels import make_label
 
 _WIDTH_PX: Final = 720
 _COLUMNS: Final = 2
+_WITHOUT_MENU: Final = (("Copy the selection", "Ctrl+C"), ("Clear, close or go back", "Esc"))
+"""The panel that has the focus handles these keys."""
 
 
 class ShortcutsDialog(ModalDialog):
@@ -24,9 +27,10 @@ class ShortcutsDialog(ModalDialog):
         menus = QGridLayout()
         menus.setHorizontalSpacing(2 * PADDING)
         menus.setVerticalSpacing(PADDING)
-        for number, menu in enumerate(MENUS):
+        groups = [_group(plain_title(menu), _shortcuts_of(menu, commands)) for menu in MENUS]
+        for number, group in enumerate([*groups, _group("Timeline and graphs", _WITHOUT_MENU)]):
             row, column = divmod(number, _COLUMNS)
-            menus.addLayout(_shortcuts_of(menu, commands), row, column, Qt.AlignmentFlag.AlignTop)
+            menus.addLayout(group, row, column, Qt.AlignmentFlag.AlignTop)
             menus.setColumnStretch(column, 1)
         self.body.addLayout(menus)
         done = QPushButton("Done")
@@ -34,13 +38,18 @@ class ShortcutsDialog(ModalDialog):
         self.add_buttons(done)
 
 
-def _shortcuts_of(menu: str, commands: Commands) -> QGridLayout:
-    """Return the name of a menu, and below it one row per action that has keys."""
+def _shortcuts_of(menu: str, commands: Commands) -> list[tuple[str, str]]:
+    actions = (action for place in MENUS[menu] for action in commands if action.place is place and action.keys)
+    return [(commands.title(action), action.keys) for action in actions]
+
+
+def _group(heading: str, shortcuts: Iterable[tuple[str, str]]) -> QGridLayout:
+    """Return a heading, and below it one row per title with all its keys."""
     rows = QGridLayout()
     rows.setSpacing(GAP)
-    rows.addWidget(make_label(plain_title(menu), kind="heading"), 0, 0)
-    actions = (action for place in MENUS[menu] for action in commands if action.place is place and action.keys)
-    for row, action in enumerate(actions, 1):
-        rows.addWidget(make_label(commands.title(action)), row, 0)
-        rows.addWidget(make_label(commands.keys(action), kind="dim"), row, 1, Qt.AlignmentFlag.AlignRight)
+    rows.addWidget(make_label(heading, kind="heading"), 0, 0)
+    for row, (title, keys) in enumerate(shortcuts, 1):
+        shown = " or ".join(map(shown_keys, keys.split("; ")))
+        rows.addWidget(make_label(title), row, 0)
+        rows.addWidget(make_label(shown, kind="dim"), row, 1, Qt.AlignmentFlag.AlignRight)
     return rows

@@ -14,8 +14,8 @@ from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_events
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.state_at import position_at

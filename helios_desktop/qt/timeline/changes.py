@@ -9,8 +9,8 @@ import numpy.typing as npt
 from helios_desktop.core.cluster.history.event_log import EventLog, Int64s
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.search import latest_of_type
-from helios_desktop.core.model.event_types import EVENT_TYPES, PERIODIC_TYPES
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import EVENT_TYPES, INCIDENT_TYPES, PERIODIC_TYPES
 
 _NO_CHANGES: Final = frozenset({"connection", "term_change", "monitor_suspended", "subscription"})
 """Steps of a connection are routine, a change of role names its term, and the other two have rows of their own."""
@@ -44,6 +44,7 @@ class ChangeIndex:
 
     def __init__(self) -> None:
         self.kinds: dict[ChangeKind, Occurrences] = {}
+        self._forgotten_ns = -1  # the latest change of the kinds that were dropped
 
     def add(self, kind: ChangeKind, added: Occurrences) -> None:
         """Add changes that are later than the known ones of their kind."""
@@ -52,7 +53,17 @@ class ChangeIndex:
         earlier = known.earlier + added.earlier + max(0, len(numbers) - MAX_KEPT)
         self.kinds[kind] = Occurrences(numbers[-MAX_KEPT:].copy(), at_ns[-MAX_KEPT:].copy(), earlier)
         if len(self.kinds) > _MAX_KINDS:
-            del self.kinds[next(iter(self.kinds))]
+            forgotten = self.kinds.pop(next(iter(self.kinds)))
+            self._forgotten_ns = int(forgotten.at_ns.max(initial=self._forgotten_ns))
+
+    def may_lack(self, chosen: EventFilter) -> bool:
+        """Return whether changes that are no longer kept could match the types, nodes and times of a filter."""
+        since_ns = chosen.since_ns or 0
+        return self._forgotten_ns >= since_ns or any(
+            kept.earlier and kept.at_ns[0] >= since_ns
+            for kind, kept in self.kinds.items()
+            if chosen.matches_type(kind.type) and (chosen.nodes is None or kind.node in chosen.nodes)
+        )
 
     def add_from_log(self, log: EventLog, first: int) -> bool:
         """Add the changes from this number on. Return whether there were any."""
@@ -61,7 +72,7 @@ class ChangeIndex:
         for code in np.unique(codes).tolist():
             if facets[code].type in CHANGE_TYPES:
                 found.setdefault(ChangeKind(facets[code].type, facets[code].node), []).append(code)
-        for kind, own in list(found.items())[-_MAX_KINDS:]:
+        for kind, own in list(found.items())[-_MAX_KINDS - 1 :]:  # one too many, so that `add` notes the loss
             places = np.flatnonzero(np.isin(codes, own))
             self.add(kind, Occurrences(places + max(first, log.first), at_ns[places]))
         return bool(found)

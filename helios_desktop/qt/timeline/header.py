@@ -10,8 +10,8 @@ from PySide6.QtGui import QFocusEvent, QFont, QKeyEvent, QResizeEvent
 from PySide6.QtWidgets import QButtonGroup, QCompleter, QHBoxLayout, QMenu, QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import count_text
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.timeline.changes import CHANGE_TYPES
 from helios_desktop.qt.timeline.filter_text import FilterTextError, completions, filter_text, parse_filter

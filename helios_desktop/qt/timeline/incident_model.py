@@ -17,13 +17,13 @@ from helios_desktop.core.export.timeline_row import TimelineRow, row_of_event
 from helios_desktop.core.model.change_text import ChangeLine, change_line, incident_lines, subject_of
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.event_types import BEGIN_TYPES, Severity
 from helios_desktop.core.model.formatting import row_time_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import BEGIN_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.qt.event_rows import FAILURES, JournalWorker, OpenFile, Priority
+from helios_desktop.qt.timeline.change_search import ChangeSearch
 from helios_desktop.qt.timeline.changes import CHANGE_TYPES, ChangeIndex, ChangeKind
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.incidents import (
@@ -31,6 +31,7 @@ from helios_desktop.qt.timeline.incidents import (
     LEAD_NS,
     LISTED,
     MAX_LINES,
+    ROUTINE_TYPES,
     ChangeRows,
     Entry,
     JournalHistory,
@@ -44,7 +45,7 @@ from helios_desktop.qt.timeline.incidents import (
     start_entry,
     subscription_entries,
 )
-from helios_desktop.qt.timeline.messages import Messages
+from helios_desktop.qt.timeline.messages import MAX_MESSAGES, Messages
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
@@ -87,7 +88,9 @@ class IncidentModel(QAbstractItemModel):
         self._rows: dict[int, int] = {}  # by serial
         self._filter = EventFilter()
         self._matcher = TextMatcher(self._filter)
-        self._is_match = lru_cache(10 * _CACHED_EVENTS)(self._match_change)
+        self.change_search = ChangeSearch(self.read, self)
+        self.change_search.finished.connect(self._show_entries)
+        self.change_search.failed.connect(self._fail)
         self._has_bad_pattern = False
         self._tab = Tab.TIMELINE
         self.messages = Messages(None, self._show_entries, self._fail)
@@ -127,7 +130,6 @@ class IncidentModel(QAbstractItemModel):
             self._matcher = TextMatcher(event_filter)
             self._has_bad_pattern &= event_filter.pattern == self._filter.pattern
             self._filter, self._tab = event_filter, tab
-            self._is_match.cache_clear()
             self._show_entries()
 
     def _fail(self, error: Exception) -> None:
@@ -143,6 +145,20 @@ class IncidentModel(QAbstractItemModel):
         """Return the incidents, also those that the filter hides."""
         return [entry.incident for entry in self._periods if entry.incident is not None]
 
+    @property
+    def is_searching(self) -> bool:
+        """Whether more matches may follow."""
+        return (self.messages if self._tab is Tab.ALL else self.change_search).is_searching
+
+    @property
+    def is_limited(self) -> bool:
+        """Whether older events could match the filter, but are neither listed nor counted."""
+        if self._tab is Tab.ALL:
+            return len(self.entries) >= MAX_MESSAGES
+        # Routine changes are the most frequent ones, but are never inside an incident.
+        hidden = self._filter.hidden_types | (ROUTINE_TYPES if self._tab is Tab.INCIDENTS else frozenset())
+        return self._filter != EventFilter() and self._changes.may_lack(replace(self._filter, hidden_types=hidden))
+
     def count_unseen(self) -> int:
         """Return how many incidents and changes have arrived since the last `refresh`."""
         types = {Tab.TIMELINE: CHANGE_TYPES | BEGIN_TYPES, Tab.INCIDENTS: BEGIN_TYPES}.get(self._tab)
@@ -155,7 +171,7 @@ class IncidentModel(QAbstractItemModel):
                 opened.close()
         self._worker = self._file = None
         self._read_older.cache_clear()
-        self._is_match.cache_clear()
+        self.change_search.clear()
 
     def refresh(self) -> None:
         """Add what happened, and update what lasts."""
@@ -252,6 +268,7 @@ class IncidentModel(QAbstractItemModel):
     def _find_entries(self) -> list[Entry]:
         """Return the rows of the view that match, newest first. Raises `PatternError`."""
         chosen = self._filter
+        self.change_search.prepare(chosen, self._titles, self._log)
         if self._tab is Tab.ALL:
             self.messages.update(None if self._reads_all else self._log, self._seen[0], chosen, self._titles)
             return self.messages.entries
@@ -261,15 +278,11 @@ class IncidentModel(QAbstractItemModel):
         entries = self._periods + (self._others if self._tab is Tab.TIMELINE else [])
         entries = [entry for entry in entries if entry.overlaps(chosen) and (not is_search or self._search(entry))]
         if self._tab is Tab.TIMELINE:
-            is_match = self._is_match if is_search else None
+            is_match = self.change_search.matches if is_search else None
             entries += self._change_rows.entries(self._changes, chosen, self.read, self._titles, is_match)
         return sorted(
             entries, key=lambda entry: (entry.key[0] != "start", entry.since_ns, entry.number or 0), reverse=True
         )
-
-    def _match_change(self, number: int) -> bool:
-        event = self.read(number)
-        return event is not None and row_of_event(event, self._titles).matches(self._filter, self._matcher)
 
     def _search(self, entry: Entry) -> bool:
         """Return whether a row or one of its events matches. If only events do, the other lines are removed."""
@@ -282,7 +295,7 @@ class IncidentModel(QAbstractItemModel):
         lines = [line for line in self._lines(entry) if self._line_row(entry, line).matches(chosen, matcher)]
         if not is_match:
             # Events that add nothing to the others have no line, unless they are searched for.
-            numbers = filter(self._is_match, self._changes.within(entry.span_of))
+            numbers = filter(self.change_search.matches, self._changes.within(entry.span_of))
             entry.lines = lines = lines or self._plain_lines(list(itertools.islice(numbers, MAX_LINES)))
         if lines:
             self.found_inside.append(entry.key)

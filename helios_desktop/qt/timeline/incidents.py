@@ -27,10 +27,9 @@ from helios_desktop.core.model.change_text import (
 )
 from helios_desktop.core.model.event import Event, Gap, MonitorSuspended, one_line
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
 from helios_desktop.core.model.formatting import count_text, length_text
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
@@ -49,7 +48,7 @@ _SLACK_NS: Final = 2 * NS
 _LONGEST_ELECTION_NS: Final = 10 * NS
 _NO_END: Final = 2**62
 ELECTION_TYPES: Final = frozenset({"state_change", "leader_change", "leader_lost"})
-_ROUTINE_TYPES: Final = frozenset({"snapshot", "malformed", "clock_changed"})
+ROUTINE_TYPES: Final = frozenset({"snapshot", "malformed", "clock_changed"})
 """These event types are never a part of an incident."""
 _SYMBOLS: Final = {"snapshot": "database", "leader_change": "star", "node_unreachable": "cross"}
 
@@ -116,7 +115,7 @@ class Entry:
 
     def span_of(self, kind: ChangeKind) -> tuple[int, int] | None:
         """Return the period in which changes of this kind belong to this row; None if they never do."""
-        if self.span_ns is None or kind.type in _ROUTINE_TYPES:
+        if self.span_ns is None or kind.type in ROUTINE_TYPES:
             return None
         # An error that is not about a member of the incident has its own row.
         is_own = kind.node in self.nodes or (not self.nodes and kind.type != "error")
@@ -272,7 +271,7 @@ class ChangeRows:
                 self._taken[kind] = Periods([span for other in self._others if (span := other.span_of(kind))])
             is_listed = ~self._taken[kind].contain(at_ns) & (at_ns >= (since_ns or 0)) & (at_ns < (until_ns or _NO_END))
             group, listed = kind._replace(node="") if kind.type == "snapshot" else kind, numbers[is_listed].tolist()
-            groups.setdefault(group, []).extend(listed if is_match is None else filter(is_match, listed))
+            groups.setdefault(group, []).extend(listed if is_match is None else filter(is_match, reversed(listed)))
             dropped[group] += earlier if is_listed[0] and is_match is None else 0
         rows: dict[int, Entry] = {}
         for group, listed in groups.items():

@@ -15,6 +15,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
+from helios_desktop.qt.timeline.changes import MAX_KEPT
 from helios_desktop.qt.timeline.event_menu import EventCopier, event_menu
 from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
 from helios_desktop.qt.timeline.header import Tab, TimelineHeader
@@ -153,7 +154,7 @@ class TimelinePanel(QWidget):
     def _scopes(self) -> list[ExportScope]:
         """Return what can be exported, the most specific first."""
         rows = self.incident_list.rows()
-        is_cut = self.header.tab is Tab.ALL and (len(rows) >= MAX_MESSAGES or self.incidents.messages.is_searching)
+        is_cut = self.incidents.is_limited or self.incidents.is_searching
         name = f"The rows shown, only the newest {count_text(len(rows))}" if is_cut else "The rows shown"
         scopes = [ExportScope(name, self._filter(), rows, is_complete=not is_cut)]
         visible = self.visible_ns()
@@ -207,11 +208,13 @@ class TimelinePanel(QWidget):
         """Write what limits the rows beside the search field."""
         header, count = self.header, len(self.incidents.entries)
         header.show_incidents(self.incidents.total)
-        self.incident_list.show_notice(self._incident_notice())
-        if header.tab is Tab.ALL and self.incidents.messages.is_searching:
+        self.incident_list.show_notice("" if count else self._incident_notice())
+        if self.incidents.is_searching:
             text = "searching…"
         elif header.tab is Tab.ALL and count >= MAX_MESSAGES:
             text = f"newest {count_text(count)}; zoom in for others"
+        elif self.incidents.is_limited:
+            text = "newest only; see All messages"
         elif self._range_ns is not None:
             text = f"{count_text(count)} in the selected range"
         else:
@@ -219,14 +222,19 @@ class TimelinePanel(QWidget):
         header.show_count(text)
 
     def _incident_notice(self) -> str:
-        if self.incidents.entries:
-            return ""
         source = self._view.source
         if source is None:
             return "Not connected."
+        if self.incidents.is_searching:
+            return "Searching…"
+        if self.incidents.is_limited:
+            return (
+                f"No match in the newest {count_text(MAX_KEPT)} changes of each kind. "
+                "All messages searches the whole time range of the graphs."
+            )
         if self.header.tab is Tab.ALL or self._range_ns is not None:
             found = "No events" if self.header.filter == EVERYTHING else "No events match the filter"
-            return "Searching…" if self.incidents.messages.is_searching else f"{found} in this time range."
+            return f"{found} in this time range."
         if self.header.tab is Tab.TIMELINE:
             is_filtered = self.header.filter != EventFilter()
             return "No rows match the filter. Try All messages." if is_filtered else "Waiting for the first message."
@@ -288,6 +296,7 @@ class TimelinePanel(QWidget):
         header.export_requested.connect(self.open_export)
         header.left.connect(self.setFocus)
         self.incidents.layoutChanged.connect(self._rows_changed)
+        self.incidents.change_search.finished.connect(incidents.expand_matches)
         self.incidents.failed.connect(lambda sentence: header.show_message(sentence, is_error=True))
         incidents.newer.clicked.connect(self._show_newest)
         incidents.verticalScrollBar().valueChanged.connect(self._scrolled)

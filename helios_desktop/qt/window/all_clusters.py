@@ -11,6 +11,7 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
 from helios_desktop.core.cluster.state import assess
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import (
     clock_style,
     rate_text,
@@ -18,7 +19,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.health import Health, Writes
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import WORST_FIRST

@@ -352,7 +352,7 @@ def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionP
     text, sentence = health.headline, health.detail
     if problem is not None and health.level is Health.UNKNOWN:
         sentence = f"{problem.sentence} {health.writes_text}"
-        if not any(one.connection.phase in {Phase.LIVE, Phase.POLLING} for one in state.observers.values()):
+        if not any(observer.connection.phase in {Phase.LIVE, Phase.POLLING} for observer in state.observers.values()):
             text = "Not connected"
     if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
         sentence += " Latency is not monitored."

@@ -12,9 +12,9 @@ from helios_desktop.core.cluster.headline import headline_incident
 from helios_desktop.core.cluster.incidents.story import IncidentStory, incident_story
 from helios_desktop.core.graphs.graph import IncidentFocus
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import clock_style
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import opened_recording
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows

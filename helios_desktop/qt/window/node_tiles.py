@@ -176,7 +176,7 @@ class NodeTile(RowButton):
             link.setEnabled(not self._view.is_replay)
             link.setAccessibleName(f"{value.label} of {self.tile.node}: turned off")
         needed = sum(
-            max(measure_text(one.label, measures.axis), measure_text(one.text, measures.body)) for one in values
+            max(measure_text(value.label, measures.axis), measure_text(value.text, measures.body)) for value in values
         )
         spare = self.width() - scaled(_LEFT) - round(needed)
         self._columns.setSpacing(min(max(spare // _MAX_VALUES, _GAP), 28))

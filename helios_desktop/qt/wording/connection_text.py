@@ -94,7 +94,8 @@ def phase_text(observer: ObserverState, now_ns: int) -> tuple[Health, str]:
     """Return severity and name of the phase of a connection."""
     match observer.connection.phase:
         case Phase.IDLE:
-            return Health.UNKNOWN, "Connecting"
+            # No connection reports this phase. It stands in for one that a checkpoint of another version lacks.
+            return Health.UNKNOWN, "Connecting" if observer.connection.changed is None else "Connection unknown"
         case Phase.CLOSED:
             return Health.UNKNOWN, "Disconnected"
         case Phase.AUTHENTICATING:

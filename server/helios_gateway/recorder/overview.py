@@ -15,8 +15,8 @@ from helios_desktop.core.cluster.incidents.rows import END_UNKNOWN, IncidentRow,
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.formatting import age_text, time_text
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.observation import Observation, tick
 from helios_desktop.core.model.timestamps import timestamp_or_none
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows

@@ -19,9 +19,10 @@ from helios_desktop.core.export.events_file import (
     row_line,
 )
 from helios_desktop.core.export.timeline_row import row_of_event
-from helios_desktop.core.model.event import Event, TermChange
+from helios_desktop.core.model.event import Event, Gap, TermChange
 from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Kind, Observation, tick
+from helios_desktop.core.model.topics import Topic
 
 EventsOf = Callable[..., list[Event]]
 
@@ -31,11 +32,12 @@ def row_of(line: str) -> dict[str, str]:
     return dict(zip(CSV_COLUMNS, row, strict=True))
 
 
-def test_log_line_equals_the_documented_go_logger(events_of: EventsOf) -> None:
+def test_log_line_is_that_of_the_go_logger_with_a_summary(events_of: EventsOf) -> None:
     frame = {"type": "error", "timestamp": "2024-01-15T10:30:00Z", "data": {"error": "a<b & c>d\u2028"}}
     (event,) = events_of(frame)
-    assert log_line(event, UTC) == (
+    assert log_line(row_of_event(event, {}), UTC) == (
         '2024/01/15 10:30:00 {"data":{"error":"a\\u003cb \\u0026 c\\u003ed\\u2028"},'
+        '"summary":"gw:8080 reported an error: a\\u003cb \\u0026 c\\u003ed",'
         '"timestamp":"2024-01-15T10:30:00Z","type":"error"}\n'
     )
 
@@ -44,7 +46,7 @@ def test_log_writes_integers_as_go_does(events_of: EventsOf) -> None:
     (event,) = events_of({"type": "pong"})
     text = '{"type":"x","data":{"a":1.0,"b":-2.50,"c":1e3,"d":18446744073709551615,"e":1e300}}'
     event = msgspec.structs.replace(event, observation=Observation("o", 1, 5, Kind.FRAME, text))
-    line = log_line(event, UTC)
+    line = log_line(row_of_event(event, {}), UTC)
     assert '"a":1,"b":-2.5,"c":1000,"d":18446744073709551615,"e":1e' in line
 
 
@@ -52,14 +54,14 @@ def test_log_uses_the_selected_time_zone() -> None:
     zone = ZoneInfo("Europe/Berlin")
     summer = Event("term_change", 1_720_000_000 * 10**9, "", "o", "", TermChange(1, 2), tick(0))
     winter = Event("term_change", 1_705_314_600 * 10**9, "", "o", "", TermChange(1, 2), tick(0))
-    assert log_line(summer, zone).startswith("2024/07/03 11:46:40 ")
-    assert log_line(winter, zone).startswith("2024/01/15 11:30:00 ")
+    assert log_line(row_of_event(summer, {}), zone).startswith("2024/07/03 11:46:40 ")
+    assert log_line(row_of_event(winter, {}), zone).startswith("2024/01/15 11:30:00 ")
 
 
 def test_log_marks_inferred_events() -> None:
     observation = tick(5)
     event = Event("term_change", 5, "", "o", "", TermChange(1, 2), observation, (observation,))
-    message = json.loads(log_line(event, UTC)[len("1970/01/01 00:00:00 ") :])
+    message = json.loads(log_line(row_of_event(event, {}), UTC)[len("1970/01/01 00:00:00 ") :])
     assert message["derived"] is True
     assert message["data"] == {"old_term": 1, "new_term": 2}
 
@@ -128,3 +130,9 @@ def test_markdown_escapes_markup_from_a_server() -> None:
     event = Event("error", 0, "", "o", "a|\nb", ServerError("![x](y) <b>"), tick(0))
     line = row_line(row_of_event(event, {}), Format.MARKDOWN, UTC)
     assert r"| a\| b | a\| b reported an error: !\[x\](y) \<b\> |" in line
+
+
+def test_subscription_is_about_the_cluster_and_not_about_a_server() -> None:
+    event = Event("subscription", 0, "", "node1", "", Gap("", "topic_off", 0, topic=Topic.LATENCY), tick(0))
+    row = row_of(csv_line(row_of_event(event, {}), UTC))
+    assert (row["node"], row["summary"]) == ("cluster", "You turned off Latency")

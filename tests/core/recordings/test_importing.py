@@ -8,8 +8,8 @@ import pytest
 from helios_desktop.core.journal.files import CancelledError, RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
 from helios_desktop.core.model.incident import Incident, Outage
-from helios_desktop.core.model.incident_list import INCIDENT_TYPES
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.importing import import_logs
 from helios_desktop.core.recordings.recorded_incidents import read_incident_rows

@@ -180,7 +180,7 @@ async def test_export_has_each_field_of_each_message(
     rows = csv.DictReader((await export(window, Format.CSV, tmp_path / "a.csv", until)).splitlines())
     summaries = {row["type"]: plain(row["summary"]) for row in rows}
     assert summaries.keys() >= EXAMPLES.keys()
-    assert summaries["state_change"] == "node1 became leader, term 6"
+    assert summaries["state_change"] == "node1 reported its new role as leader, term 6"
 
 
 async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, host: WindowHost, until: Until) -> None:

@@ -9,7 +9,7 @@ from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 
 DEMO = Action("one.demo", "Try the &demo", lambda: None, MenuSection.CLUSTERS, "Ctrl+D")
 HOLD = Action("one.hold", "&Hold", lambda: None, MenuSection.PAUSE, "Space")
-FIND = Action("one.find", "&Find", lambda: None, MenuSection.SEARCH, "Ctrl+F")
+FIND = Action("one.find", "&Find", lambda: None, MenuSection.SEARCH, "Ctrl+F; /")
 BARE = Action("one.bare", "&Report", lambda: None, MenuSection.RECORDINGS)
 
 
@@ -28,6 +28,11 @@ def test_actions_with_keys_are_listed_by_menu(qtbot: QtBot) -> None:
         "Ctrl+D",
         "Go",
         "Find",
-        "Ctrl+F",
+        "Ctrl+F or /",
         "Help",
+        "Timeline and graphs",
+        "Copy the selection",
+        "Ctrl+C",
+        "Clear, close or go back",
+        "Esc",
     ]

@@ -1,6 +1,7 @@
 """Saving a recording or a report, completely or in part, with progress and Cancel."""
 
 import asyncio
+import itertools
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
@@ -221,3 +222,18 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     assert export is not None
     assert export.scope.name == "The rows shown"
     export.reject()
+
+
+async def test_report_shows_its_progress_and_can_be_cancelled(
+    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
+    window.commands["recording.report"].trigger()
+    dialog = dialog_of(window)
+    dialog.path.setText(str(tmp_path / "endless.html"))
+    dialog.start()
+    await until(lambda: dialog.progress.maximum() / 2 < dialog.progress.value() < dialog.progress.maximum())
+    dialog.cancel.click()
+    await until(lambda: not dialog.is_writing)
+    assert dialog.message.text() == "Export cancelled; no file was written."
+    assert not (tmp_path / "endless.html").exists()

@@ -3,6 +3,7 @@
 import csv
 import json
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from hypothesis import HealthCheck, given, settings
@@ -10,21 +11,26 @@ from hypothesis import strategies as st
 from msgspec.structs import replace
 from PySide6.QtCore import QEvent, QStandardPaths, Qt
 from PySide6.QtGui import QKeyEvent
+from PySide6.QtWidgets import QTextEdit
 from pytestqt.qtbot import QtBot
 
+from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.export.csv_columns import table_line
 from helios_desktop.core.export.event_source import EventSource, source_of
 from helios_desktop.core.export.events_file import ExportRequest, Format, first_lines, row_line, write_export
+from helios_desktop.core.export.timeline_row import row_of_event
 from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage, Votes
 from helios_desktop.core.model.messages import ServerError, StateChange
 from helios_desktop.qt.timeline import row_delegate
+from helios_desktop.qt.timeline.change_search import READ_AT_ONCE, ChangeSearch
 from helios_desktop.qt.timeline.filter_text import parse_filter
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.messages import MAX_MESSAGES
 from helios_desktop.qt.widgets.writing_dialog import default_path
 from tests.qt.recorded import Recording
+from tests.qt.recordings import Until
 from tests.qt.timeline.test_export_dialog import settled
 from tests.qt.timeline.test_incidents import NS, Incidents, event, incident, snapshot
 
@@ -186,3 +192,75 @@ def test_default_name_is_unused_in_any_format(qtbot: QtBot, tmp_path: Path, monk
 
 def test_negative_number_is_no_formula_but_such_a_text_is() -> None:
     assert table_line((-1.5, "-1.5", "")) == "-1.5,'-1.5,\r\n"
+
+
+@pytest.mark.parametrize("file_format", [kind for kind in Format if kind.has_events])
+def test_export_of_everything_has_the_sentences_of_the_window(qtbot: QtBot, file_format: Format) -> None:
+    timeline = Incidents(qtbot)
+    timeline.panel.header.choose_tab(Tab.ALL)
+    timeline.add(*choices(10, "node1"), event(10, "state_change", StateChange("Candidate", "Leader", 10)))
+    lines = first_lines(source_of(timeline.source), ExportRequest(file_format, 0), 99, lambda: False)
+    for sentence, line in zip(reversed(shown(timeline)), lines, strict=True):
+        assert sentence in line
+    assert sum("became leader" in line for line in lines) == 1
+
+
+@pytest.mark.parametrize(
+    "text", ["https://evil.example/a_b", "www.evil.example", "a@evil.example", "`http://a.example`|\\http://b.example"]
+)
+def test_markdown_has_no_link_from_a_server(qtbot: QtBot, text: str) -> None:
+    view = QTextEdit()
+    qtbot.addWidget(view)
+    row = row_of_event(event(0, "error", ServerError(f"see {text} now")), {})
+    view.setMarkdown(Format.MARKDOWN.header + row.as_markdown(None))
+    assert "href" not in view.toHtml()
+    assert row.text in view.toPlainText()
+
+
+def test_filter_says_that_it_is_limited_and_all_messages_has_the_rest(
+    qtbot: QtBot, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.qt.timeline.changes.MAX_KEPT", 2)
+    timeline = Incidents(qtbot)
+    header = timeline.panel.header
+    header.choose_tab(Tab.TIMELINE)
+    timeline.add(*(event(at_s, "error", ServerError(text)) for at_s, text in enumerate(["rare", "usual", "usual"])))
+    for unaffected in ("", "rare node:node2", "rare type:snapshot", "rare since:2024-01-01T00:00:00"):
+        header.choose(parse_filter(unaffected))
+        assert timeline.panel._scopes()[0].is_complete
+    header.choose(parse_filter("rare"))
+    assert "All messages" in header.message.text()
+    assert not timeline.panel._scopes()[0].is_complete
+    header.choose_tab(Tab.ALL)
+    assert shown(timeline) == ["node1 reported an error: rare"]
+
+
+@pytest.mark.usefixtures("qapp")
+def test_search_reads_a_change_again_only_if_it_was_replaced() -> None:
+    log = EventLog()
+    log.extend(event(0, "error", ServerError(text)) for text in ("disk", "network"))
+    read = Mock(side_effect=log.__getitem__)
+    search = ChangeSearch(read)
+
+    def found(typed: str) -> list[int]:
+        search.prepare(parse_filter(typed), {}, log)
+        return list(filter(search.matches, range(2)))
+
+    assert (found("net"), found("disk"), read.call_count) == ([1], [0], 2)
+    log.extend([replace(log[1], body=ServerError("disk"), completes=log[1])])
+    assert (found("disk"), read.call_count) == ([0, 1], 3)
+
+
+@pytest.mark.parametrize("cached", [1, 1_000])
+async def test_long_search_does_not_block_the_window(
+    qtbot: QtBot, until: Until, monkeypatch: pytest.MonkeyPatch, cached: int
+) -> None:
+    monkeypatch.setattr("helios_desktop.qt.timeline.change_search._MAX_CACHED", cached)
+    timeline = Incidents(qtbot)
+    header = timeline.panel.header
+    header.choose_tab(Tab.TIMELINE)
+    timeline.add(*(event(at_s, "error", ServerError("usual" if at_s else "rare")) for at_s in range(3 * READ_AT_ONCE)))
+    header.choose(parse_filter("rare"))
+    assert (header.message.text(), timeline.panel._scopes()[0].is_complete) == ("searching…", False)
+    await until(lambda: header.message.text() == "1 match")
+    assert shown(timeline) == ["node1 reported an error: rare"]

@@ -2,12 +2,14 @@
 
 import pytest
 
+from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
 from helios_desktop.core.cluster.state import STALE_AFTER_NS
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.qt.wording.connection_text import active_observers, connection_summary, needs_sign_in
+from tests.core.cluster.test_foreign_checkpoint import packed
 from tests.qt.scene import NS, Story
 
 
@@ -114,3 +116,9 @@ def test_retry_ranks_like_backoff(live: Story) -> None:
 def test_cause_is_named_once() -> None:
     sentence = explain(Cause.REFUSED, "a:1: Connection refused").sentence
     assert sentence == "Connection refused: nothing is listening on that port (a:1)."
+
+
+def test_checkpoint_of_another_version_without_a_phase_is_not_connecting() -> None:
+    seen = {"observer": "a", "epoch": 1, "received_ns": 1, "kind": "rest"}
+    state = restore_foreign(packed({"now_ns": 1, "observers": {"a": {"source": "etcd", "seen": seen}}}))
+    assert connection_summary(state, 1).text == "Connection unknown"

@@ -104,6 +104,9 @@ def _is_part(widget: QWidget) -> bool:
 
 def _has_another_way(widget: QWidget) -> bool:
     """The two buttons in a dock's title stand in a menu, too. Of several choices one is reached, and arrows go on."""
+    group = widget.group() if isinstance(widget, QAbstractButton) else None
+    if group is not None and group.exclusive():
+        return any(button.focusPolicy().value & _BY_TAB for button in group.buttons())
     return widget.property("kind") == "title" or isinstance(widget, QRadioButton)
 
 
