@@ -110,7 +110,7 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, unti
     dialog.scopes[1].click()
     await until(lambda: len(preview_of(dialog).splitlines()) == 5)
     dialog.formats.buttons[Format.EVENTS].click()
-    await until(lambda: preview_of(dialog).startswith('{"type":"peer_change"') or '"p0 added"' in preview_of(dialog))
+    await until(lambda: preview_of(dialog).startswith('{"type":"peer_change"'))
     dialog.formats.buttons[Format.LOG].click()
     await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
     dialog.formats.buttons[Format.FRAMES].click()
@@ -151,7 +151,7 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     lines = [json.loads(line) for line in path.read_text().splitlines()]
     assert lines[0]["type"] == "meta"
     assert lines[0]["filter"]["hidden_types"] == sorted(NO_PONGS.hidden_types)
-    assert [line["summary"] for line in lines[1:]] == ["p0 added", "p2 added"]
+    assert [line["summary"] for line in lines[1:]] == ["p0 was added to the cluster", "p2 was added to the cluster"]
     assert written.at(0)[0] == f"Exported 2 events to {path}"
     assert not dialog.isVisible()
 
