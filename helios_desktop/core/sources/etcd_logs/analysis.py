@@ -2,7 +2,7 @@
 
 `identities` finds out who wrote what, and `clocks` corrects the times. `timelines` reads each member's log alone, and
 `reigns` lays them side by side. The outages follow in `successions` and `interruptions`, and the faults in `_faults`.
-`signs` and `alarms` add what single lines show, and `requests` the harm that none of these explains.
+`signs` and `alarms` add what single lines show.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -23,7 +23,6 @@ from helios_desktop.core.sources.etcd_logs.findings.contacts import contact_faul
 from helios_desktop.core.sources.etcd_logs.findings.elections import Succession, find_successions
 from helios_desktop.core.sources.etcd_logs.findings.excerpts import unexplained_faults
 from helios_desktop.core.sources.etcd_logs.findings.interruptions import find_interruptions
-from helios_desktop.core.sources.etcd_logs.findings.requests import SLOWNESS, request_faults, request_remarks
 from helios_desktop.core.sources.etcd_logs.findings.stops import ProcessEnd, Stops
 from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_signs
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
@@ -40,6 +39,7 @@ from helios_desktop.core.sources.etcd_logs.timeline.identities import (
 from helios_desktop.core.sources.etcd_logs.timeline.leaders import ClusterPast, FaultTimes
 from helios_desktop.core.sources.etcd_logs.timeline.members import Run, Timeline
 
+_SLOWNESS: Final = frozenset({"slow_disk", "disk_hangs"})
 _CUT_OFF: Final = frozenset({"partitioned", "broken_link", "unreachable"})
 
 
@@ -91,18 +91,20 @@ def _history(cluster: ClusterLogs) -> LogHistory:
     members = _member_lines(cluster)
     faults += find_signs(members, cluster.names)
     for fault, outage in find_alarms(members):
-        faults.append(fault)
-        outages.append(outage)
-    faults += unexplained_faults(past, faults, outages)
+        last_ns = fault.lines[-1].at_ns
+        is_watched = any(log.covers(last_ns, past.end_ns - NS) for log in cluster.logs.values())
+        is_known = fault.until_ns is not None or is_watched
+        faults.append(fault if is_known else fault.known_until(last_ns))
+        outages.append(outage if is_known else replace(outage, ended_ns=(last_ns, last_ns), is_end_seen=False))
+    faults += unexplained_faults(past, faults)
     faults = list(_without_symptoms(faults))
-    faults += request_faults(members, faults, outages, steps)
     return LogHistory(
         cluster_id=cluster.cluster_id,
         members=tuple(_members(cluster)),
         steps=tuple(sorted(steps, key=lambda step: step.at_ns)),
         faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)),
         outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
-        remarks=(*cluster.remarks, *request_remarks(members, faults)),
+        remarks=tuple(cluster.remarks),
     )
 
 
@@ -114,7 +116,7 @@ def _without_symptoms(faults: list[LoggedFault]) -> Iterator[LoggedFault]:
     )
     for fault in faults:
         since_ns, until_ns = fault.since_ns, fault.until_ns
-        if fault.cause in SLOWNESS:
+        if fault.cause in _SLOWNESS:
             # Whatever a process did when it froze takes that long, too.
             ends = (since_ns, until_ns or max(line.at_ns for line in fault.lines))
             is_symptom = any(

@@ -1,6 +1,7 @@
 """What the logs of a cluster prove, with hindsight. All times are by one clock, that of the first leader. Pure."""
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.sources.etcd_logs.parse.line import LogLine
@@ -63,14 +64,23 @@ class LoggedFault(Struct, frozen=True, gc=False):
     variant: str = ""
     value: float | None = None
 
+    def known_until(self, at_ns: int) -> "LoggedFault":
+        """Return the fault as one that lasted at least until then, since the lines about its end are missing."""
+        text = f"{self.text} The logs do not show how long that lasted."
+        return replace(self, until_ns=max(at_ns, self.since_ns), text=text, is_begin_seen=False)
+
 
 class LoggedOutage(Struct, frozen=True, gc=False):
-    """A time without a leader, or in which an alarm refused writes. Each range contains the true time."""
+    """A time without a leader, or in which an alarm refused writes. Each range contains the true time.
+
+    is_end_seen: False if `ended_ns` is only the last time at which lines show it
+    """
 
     began_ns: tuple[int, int]
     ended_ns: tuple[int, int] | None
     is_refused: bool = False
     is_proved: bool = True
+    is_end_seen: bool = True
 
 
 class LogHistory(Struct, frozen=True, gc=False):

@@ -204,6 +204,7 @@ def _outage_fault(
         is_leaderless=not logged.is_refused,
         is_proved=logged.is_proved,
         is_refused=logged.is_refused,
+        is_begin_seen=logged.is_end_seen,  # either makes its duration a lower bound
     )
     until_ns = None if ended_ns is None else max(ended_ns, since_ns) + 1
     lines = () if logged.is_refused else writers.first_without_leader(logged.began_ns[0], ended_ns)

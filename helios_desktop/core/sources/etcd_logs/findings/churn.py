@@ -11,7 +11,6 @@ from helios_desktop.core.model.series_limits import (
     CRASH_LOOP_RESTARTS,
     FLAPPING_ELECTIONS,
     FLAPPING_NS,
-    IN_TURN_RESTARTS,
     PLANNED_NS,
     RESTART_PAUSE_NS,
 )
@@ -32,20 +31,17 @@ def election_faults(
     elections = []
     for succession in successions:
         new, outage = succession.old.following, succession.outage
-        if new is None or new.elected is None or succession.stop is not None or (new.own and new.own.run.forced):
+        if new is None or new.elected is None or succession.stop is not None or new.is_forced:
             continue
         old_name, new_name = past.name(succession.old.leader), past.name(new.leader)
         since_ns = new.since_ns if outage is None else min(outage.began_ns[1], new.since_ns)
         detail = f"leadership moved from {old_name} to {new_name}"
         evidence = [new.stays[0].first]
         if succession.handover is not None:
-            is_probable = succession.handover.says is Says.VOTE
-            text = f"{old_name} {'probably ' if is_probable else ''}handed leadership over to {new_name}."
+            text = f"{old_name} handed leadership over to {new_name}."
             lines = tuple(entry.line for entry in (succession.handover, *evidence))
             since_ns = min(since_ns, succession.handover.at_ns)
-            yield LoggedFault(
-                "leader_change", (), since_ns, new.since_ns, text, lines, False, is_probable, detail=detail
-            )
+            yield LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail)
         elif not lost.overlap("" if _has_lost_quorum(succession.old) else old_name, since_ns, new.since_ns):
             if past.config(new.leader, new.since_ns).voters == {succession.old.leader}:
                 continue  # a single voter is elected only when it starts
@@ -59,7 +55,7 @@ def election_faults(
     yield from elections
     for series in _bursts(elections, FLAPPING_ELECTIONS, FLAPPING_NS, lambda fault: fault.since_ns):
         detail = f"{len(series)} elections"
-        text = f"There were {detail}, although no leader had stopped."
+        text = f"There were {detail}. No log shows that a leader had stopped."
         lines = tuple(fault.lines[0] for fault in series[:3])
         yield LoggedFault(
             "flapping", (), series[0].since_ns, series[-1].until_ns, text, lines, detail=detail, value=len(series)
@@ -74,19 +70,10 @@ def _has_lost_quorum(reign: Reign) -> bool:
 
 def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
     """Yield the crash loops."""
-    crashes = {
-        member: [stop for stop in own if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop))]
-        for member, own in stops.by_member.items()
-    }
-    repeats = {member: list(_loops(past, own, IN_TURN_RESTARTS)) for member, own in crashes.items()}
-    for member, own in crashes.items():
-        others = [series for other, found in repeats.items() if other != member for series in found]
-        in_turn = [series for series in repeats[member] if any(_take_turns(series, other) for other in others)]
-        taken = {fault.since_ns for series in in_turn for fault in series}
-        alone = [series for series in _loops(past, own, CRASH_LOOP_RESTARTS) if series[0].since_ns not in taken]
-        for series in (*in_turn, *alone):
-            count = sum(fault.until_ns is not None for fault in series)
-            if count >= (IN_TURN_RESTARTS if series[0].since_ns in taken else CRASH_LOOP_RESTARTS):
+    for member, own in stops.by_member.items():
+        crashes = [stop for stop in own if not (stop.is_orderly or _is_of_whole_cluster(past, stops, stop))]
+        for series in _loops(past, crashes):
+            if (count := sum(fault.until_ns is not None for fault in series)) >= CRASH_LOOP_RESTARTS:
                 yield replace(
                     series[0],
                     cause="crash_loop",
@@ -100,19 +87,13 @@ def crash_loop_faults(past: ClusterPast, stops: Stops) -> Iterator[LoggedFault]:
                 )
 
 
-def _take_turns(first: Sequence[LoggedFault], second: Sequence[LoggedFault]) -> bool:
-    """Return whether two series of crashes are close together, and do not end with a common stop."""
-    first, second = sorted((first, second), key=lambda series: series[-1].since_ns)
-    return second[0].since_ns - RESTART_PAUSE_NS <= (first[-1].until_ns or NEVER) < second[-1].since_ns
-
-
-def _loops(past: ClusterPast, crashes: Iterable[Downtime], restarts: int) -> Iterator[Sequence[LoggedFault]]:
+def _loops(past: ClusterPast, crashes: Iterable[Downtime]) -> Iterator[Sequence[LoggedFault]]:
     """Yield the series of crashes whose restarts are close together, without a long run in between."""
     for row in in_series(
         crashes, lambda downtime, following: following.since_ns - downtime.until_ns <= RESTART_PAUSE_NS
     ):
         faults = [stop.fault(past) for stop in row]
-        yield from _bursts(faults, restarts, CRASH_LOOP_NS, lambda fault: fault.until_ns or fault.since_ns)
+        yield from _bursts(faults, CRASH_LOOP_RESTARTS, CRASH_LOOP_NS, lambda fault: fault.until_ns or fault.since_ns)
 
 
 def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> bool:
@@ -123,9 +104,8 @@ def _is_of_whole_cluster(past: ClusterPast, stops: Stops, stop: Downtime) -> boo
 
 
 def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
-    """Yield the changes of the member list, and the members that were added but did not start."""
+    """Yield the changes of the member list."""
     runs = [run for timeline in past.timelines.values() for run in timeline.runs]
-    end_ns = max((run.last_ns for run in runs), default=0)
     edits: dict[tuple[Says, str], LineEntry] = {}
     for edit in sorted((edit for run in runs for edit in run.edits), key=lambda edit: edit.at_ns):
         edits.setdefault((edit.says, edit.peer), edit)
@@ -133,15 +113,6 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
     for (says, member), edit in edits.items():
         started_ns = (past.next_sign_of_life(member, edit.at_ns) or NEVER) if says is Says.ADDED else edit.at_ns
         done[edit.at_ns] = min(started_ns, edit.at_ns + PLANNED_NS)
-        if min(started_ns, end_ns) > edit.at_ns + PLANNED_NS:
-            removal = edits.get((Says.REMOVED, member))
-            until_ns = min(started_ns, NEVER if removal is None else removal.at_ns)
-            if until_ns > edit.at_ns + PLANNED_NS:
-                text = f"{past.name(member)} was added, but has connected to no member."
-                until = None if until_ns == NEVER else until_ns
-                yield LoggedFault(
-                    "not_started", (past.name(member),), edit.at_ns + PLANNED_NS, until, text, (edit.line,)
-                )
     for series in in_series(edits.values(), lambda entry, other: other.at_ns - done[entry.at_ns] <= CHANGE_PAUSE_NS):
         phrases: dict[str, list[str]] = {}
         for edit in series:
@@ -151,7 +122,7 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
             )
         detail = ", ".join(f"{members_text(names)} {verb}" for verb, names in phrases.items())
         until_ns, lines = max(done[edit.at_ns] for edit in series), tuple(edit.line for edit in series[:5])
-        until = until_ns if until_ns <= end_ns else None
+        until = until_ns if until_ns <= past.end_ns else None
         yield LoggedFault(
             "membership_change", (), series[0].at_ns, until, "The member list was changed.", lines, detail=detail
         )
@@ -164,14 +135,18 @@ def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
         text = (
             f"{name} started in term {start.term}, but had been in term {before.term}. Its data was replaced or lost."
         )
-        yield LoggedFault("data_lost", (name,), start.at_ns, _joined_ns(run), text, (start.line, before.last.line))
+        yield LoggedFault(
+            "data_lost", (name,), start.at_ns, _joined_ns(past, run), text, (start.line, before.last.line)
+        )
     for member, timeline in past.timelines.items():
         for run in timeline.runs:
             dropped = sorted(map(past.name, past.config(member, run.since_ns - 1).members - {member}))
             if run.forced is not None and dropped:
                 text = f"{past.name(member)} forced a new cluster. Writes that only the dropped members had are lost."
                 since_ns = run.forced.at_ns
-                yield LoggedFault("forced_cluster", tuple(dropped), since_ns, _joined_ns(run), text, (run.forced.line,))
+                yield LoggedFault(
+                    "forced_cluster", tuple(dropped), since_ns, _joined_ns(past, run), text, (run.forced.line,)
+                )
     for old in past.reigns:
         new = old.following
         if new is not None and new.own is not None and is_split(past, old, new):
@@ -184,8 +159,9 @@ def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
             yield LoggedFault("split_brain", names, new.since_ns, until_ns, text, lines)
 
 
-def _joined_ns(run: Run) -> int | None:
-    return next((at_ns for at_ns, _entry, _term, leader in run.states if leader), None)
+def _joined_ns(past: ClusterPast, run: Run) -> int | None:
+    last_ns = run.last_ns if run.last_ns < past.end_ns - 2 * NS else None
+    return next((at_ns for at_ns, _entry, _term, leader in run.states if leader), last_ns)
 
 
 def _bursts(

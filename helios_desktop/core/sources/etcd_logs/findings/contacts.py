@@ -1,9 +1,8 @@
 """Members that ran, but had no contact: frozen, partitioned, a broken link, or unreachable for no known reason. Pure.
 
-A member that runs and is cut off campaigns again and again. One that is frozen logs nothing, although it should.
+A member that runs and is cut off campaigns again and again. One that was frozen shows that its timers stood still.
 """
 
-import re
 from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -15,20 +14,20 @@ from msgspec.structs import replace
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd_logs.findings.elections import Succession
+from helios_desktop.core.sources.etcd_logs.findings.elections import Succession, has_timed_out
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
 from helios_desktop.core.sources.etcd_logs.timeline.leaders import (
     DELAY_NS,
+    NO_RESPONSE,
     ClusterPast,
     FaultTimes,
+    Reign,
     error_of,
     in_series,
 )
 from helios_desktop.core.sources.etcd_logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
 
-_NO_RESPONSE: Final = re.compile("timeout|deadline exceeded|no route to host|is unreachable|host is down")
-_CAMPAIGNS: Final = frozenset({Says.PRE_CANDIDATE, Says.CANDIDATE})
 _HUNG_NS: Final = 4 * NS
 STARTING_CAMPAIGNS: Final = 4
 """A member that starts can campaign a few times before its connections are up."""
@@ -72,13 +71,17 @@ def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFau
             is_leader = stay.member == stay.leader
             due_ns = began_ns + (2 * timers.longest_ns + DELAY_NS if is_leader else 4 * timers.longest_ns + NS)
             woke_ns = log.next_written_ns(began_ns + NS)
-            is_silent = woke_ns is not None and due_ns < woke_ns <= stay.until_ns and stay.since_ns < began_ns
+            left = stay.left
+            if left is None or woke_ns is None or not stay.since_ns < began_ns < due_ns < woke_ns <= left.at_ns:
+                continue
             is_voter = stay.member in past.config(stay.member, began_ns).voters
-            if woke_ns and is_silent and is_voter and not known.overlap(log.name, began_ns, woke_ns):
-                text = f"{log.name} logged nothing while it had no contact, and then continued without a restart."
+            has_lost = any(entry.says in {Says.LOST, Says.ELECTED} for entry in log.between(woke_ns, left.at_ns + NS))
+            if is_voter and has_lost and not known.overlap(log.name, began_ns, woke_ns):
+                text = f"{log.name} logged nothing, and noticed only afterwards that the cluster had lost its leader."
                 others = [other.left for other in succession.old.last_stays if other.left and other is not stay]
-                evidence = [*filter(None, [stay.left]), *others[:1]] or [stay.first]
-                faults.append(_loss("frozen", log.name, (began_ns, woke_ns), text, evidence, is_probable=True))
+                faults.append(
+                    _loss("frozen", log.name, (began_ns, woke_ns), text, [left, *others[:1]], is_probable=True)
+                )
     return faults
 
 
@@ -160,7 +163,7 @@ def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
         return None
     if after is not None:
         reign = past.reign_of(after)
-        if reign.since_ns < gap.until_ns - timers.shortest_ns:
+        if reign.since_ns < gap.until_ns - timers.shortest_ns and _has_worked(past, member, reign, gap):
             return reign.stays[0]
     # A leader that has lost its quorum, and its followers, take a while to notice that.
     at_ns = gap.since_ns + 4 * timers.longest_ns + NS
@@ -169,74 +172,96 @@ def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
         if other != member and stay is not None and stay.leader != member:
             is_newer = before is not None and stay.term > before.term and stay.since_ns >= before.since_ns
             due_ns = stay.since_ns + timers.shortest_ns if is_newer else at_ns
-            if due_ns <= min(stay.until_ns, gap.until_ns) and (is_newer or stay.until_ns > due_ns + PROBE_NS // 2):
+            is_lasting = stay.until_ns > due_ns + PROBE_NS // 2 and _has_worked(past, member, past.reign_of(stay), gap)
+            if due_ns <= min(stay.until_ns, gap.until_ns) and (is_newer or is_lasting):
                 return stay
     return None
 
 
+def _has_worked(past: ClusterPast, member: str, reign: Reign, gap: _Gap) -> bool:
+    """Return whether more than its term speaks for a leader during the gap. One that is frozen keeps its term, too."""
+    since_ns, until_ns = gap.since_ns, gap.until_ns - NS
+    is_brief = until_ns - since_ns < FIRST_PROBE_NS  # the others need not have logged anything
+    gone = {pause.peer for pause in past.timelines[member].breaks if pause.since_ns < since_ns < pause.until_ns}
+    is_witnessed = any(
+        (past.timelines[stay.member].log.next_written_ns(since_ns) or NEVER) < min(until_ns, stay.until_ns)
+        or (is_brief and stay.member not in {stay.leader, *gone})
+        for stay in reign.stays
+        if stay.member != member and stay.since_ns < since_ns and stay.until_ns > (since_ns + until_ns) // 2
+    )
+    is_new = reign.since_ns > since_ns - 4 * past.timers(member).longest_ns and gap.before not in reign.stays
+    return is_new or is_witnessed or _misses_majority(past, member, gap)
+
+
+def _misses_majority(past: ClusterPast, member: str, gap: _Gap) -> bool:
+    entries = past.timelines[member].log.between(gap.since_ns, gap.until_ns)
+    silent = {entry.peer for entry in entries if entry.peer and NO_RESPONSE.search(error_of(entry))}
+    return len(silent) >= past.blocking(member, gap.since_ns)
+
+
 def _cut_off(past: ClusterPast, timeline: Timeline, gap: _Gap) -> LoggedFault | None:
-    log, member = timeline.log, timeline.log.member_id
-    timers = past.timers(member)
+    member, name = timeline.log.member_id, timeline.log.name
+    timers, campaigns = past.timers(member), timeline.campaigns(gap.since_ns, gap.until_ns)
+    left = gap.before.left if gap.before and has_timed_out(gap.before) else None
+    if left is None and sum(entry.line.count for entry in campaigns) < STARTING_CAMPAIGNS:
+        return None
+    evidence = [*filter(None, [left]), *campaigns]
+    # Only the campaigns show that it had no leader. The line with which it found one can be missing.
+    until_ns = min(gap.until_ns, evidence[-1].line.last_ns + 2 * timers.longest_ns + NS)
+    gap = _Gap(gap.run, gap.before, gap.after, evidence[0].at_ns, until_ns)
     led = _leader_meanwhile(past, member, gap)
-    if led is None or member not in past.config(led.member, gap.until_ns).voters:
+    if led is None and gap.before and gap.after and gap.before.term == gap.after.term and len(evidence) > 2:
+        text = f"{name} has no contact with the leader. The logs do not show whether the other members have."
+        return LoggedFault("no_quorum_logged", (), gap.since_ns, until_ns, text, (evidence[0].line,))
+    if led is None or member not in past.config(led.member, until_ns).voters:
         return None
-    entries = list(log.between(gap.since_ns, gap.until_ns))
-    campaigns = [entry for entry in entries if entry.says in _CAMPAIGNS]
-    left = gap.before.left if gap.before else None
-    has_timed_out = left is not None and left.says in {*_CAMPAIGNS, Says.STEPPED_DOWN}
-    if not has_timed_out and sum(entry.line.count for entry in campaigns) < STARTING_CAMPAIGNS:
-        return None
-    since_ns = timers.contact_ended(gap.since_ns)[1] if has_timed_out else gap.since_ns
+    since_ns = timers.contact_ended(gap.since_ns)[1] if left else gap.since_ns
     if led.since_ns > gap.since_ns + 4 * timers.longest_ns:  # until then, no member had a leader
         since_ns = led.since_ns
     elif gap.before is not None and gap.before.leader == member:
         since_ns = min(since_ns, timers.contact_ended(led.since_ns)[1])
-    is_over = gap.after is not None or gap.run is not timeline.runs[-1] or gap.run.end is not None
-    span = (since_ns, gap.until_ns if is_over else NEVER)
-    evidence = [*filter(None, [left]), *campaigns[-1:], led.first]
-    name, leader = log.name, past.name(led.leader)
-    reached = _reached_by(past, member, max(gap.since_ns, led.since_ns), gap.until_ns)
+    if not (gap.after or gap.run.end) and until_ns >= past.end_ns - 2 * timers.longest_ns:
+        until_ns = NEVER
+    evidence, leader = [evidence[0], *evidence[1:][-1:], led.first], past.name(led.leader)
+    first_ns = max(gap.since_ns, led.since_ns)
+    arrivals = _arrivals(past, member, first_ns, gap.until_ns)
+    # A later request can have waited in a buffer, and shows that the partition is over.
+    prompt_ns = min(first_ns + 2 * timers.longest_ns + DELAY_NS, (first_ns + gap.until_ns) // 2)
+    reached = {entry.own: entry for entry in arrivals if entry.at_ns <= prompt_ns}
+    cause, is_probable = "partitioned", True
     if led.leader in reached:
         text = f"The messages of {name} reach the leader {leader}, but those of the leader do not reach {name}."
-        return _loss("partitioned", name, span, text, [reached[led.leader], *evidence], is_probable=True)
-    if reached:
-        peer, entry = next(iter(reached.items()))
-        text = f"{name} reaches {past.name(peer)}, but has no contact with the leader {leader}."
-        is_probable = gap.until_ns - since_ns < PROBE_NS
-        return _loss("broken_link", name, span, text, [entry, *evidence], is_probable=is_probable)
-    failed = {
-        entry.peer for entry in entries if entry.says is Says.PROBE_FAILED and _NO_RESPONSE.search(error_of(entry))
-    }
-    if failed == {led.leader} and gap.until_ns - gap.since_ns > FIRST_PROBE_NS:
-        text = f"{name} has no contact with the leader {leader}, and logs no such errors for its other peers."
-        return _loss("broken_link", name, span, text, evidence, is_probable=True)
-    text = f"{name} keeps starting elections and gets no majority, while {leader} leads the others."
-    is_probable = len(failed) < past.blocking(member, gap.since_ns)
-    return _loss("partitioned", name, span, text, evidence, is_probable=is_probable)
+    elif reached:
+        text = f"{name} reaches {past.name(min(reached))}, but has no contact with the leader {leader}."
+        cause, is_probable = "broken_link", gap.until_ns - since_ns < PROBE_NS
+    else:
+        text = f"{name} keeps starting elections and gets no majority, while {leader} leads the others."
+        until_ns = min([until_ns, *(entry.at_ns for entry in arrivals)])
+        is_probable = not _misses_majority(past, member, gap)
+    return _loss(cause, name, (since_ns, until_ns), text, [*reached.values(), *evidence], is_probable=is_probable)
 
 
-def _reached_by(past: ClusterPast, member: str, since_ns: int, until_ns: int) -> dict[str, LineEntry]:
-    """Return the members with a leader that got a request for a vote. Later ones may have waited in a buffer."""
-    until_ns = min(since_ns + 6 * past.timers(member).longest_ns, (since_ns + until_ns) // 2)
-    reached = {}
-    for other, timeline in past.timelines.items():
-        for entry in timeline.log.between(since_ns - DELAY_NS, until_ns):
-            stay = timeline.stay_at(entry.at_ns)
-            is_led = stay is not None and stay.until_ns >= until_ns
-            if entry.says is Says.REFUSED and entry.peer == member and is_led:
-                reached[other] = entry
-    return reached
+def _arrivals(past: ClusterPast, member: str, since_ns: int, until_ns: int) -> list[LineEntry]:
+    """Return the member's requests for a vote that others refused, who then kept their leader for a while."""
+    kept_ns = 2 * past.timers(member).shortest_ns
+    return [
+        entry
+        for timeline in past.timelines.values()
+        for entry in timeline.log.between(since_ns - DELAY_NS, until_ns)
+        if entry.says is Says.REFUSED and entry.peer == member
+        if (stay := timeline.stay_at(entry.at_ns)) and stay.until_ns >= entry.at_ns + kept_ns
+    ]
 
 
 def _probe_faults(past: ClusterPast, successions: list[Succession], lost: FaultTimes) -> Iterator[LoggedFault]:
-    """Yield what the probes without a response show, as far as no other fault explains them."""
+    """Yield what the failed probes show, as far as no other fault explains them."""
     probes: dict[str, list[tuple[str, LineEntry]]] = defaultdict(list)
     for observer, timeline in past.timelines.items():
         for entry in timeline.probes:
             names = (past.name(observer), past.name(entry.peer))
             is_explained = any(lost.overlap(name, entry.at_ns - PROBE_NS, entry.at_ns) for name in names)
             is_member = entry.peer in past.config(observer, entry.at_ns).members
-            if _NO_RESPONSE.search(error_of(entry)) and is_member and not is_explained:
+            if timeline.has_joined(entry.at_ns) and is_member and not is_explained:
                 probes[entry.peer].append((observer, entry))
     falls: dict[str, list[int]] = defaultdict(list)
     for succession in successions:
@@ -265,49 +290,31 @@ def _unanswered(
     if last_ns - since_ns < 4 * NS or past.is_awaited(peer, since_ns):
         return None
     observers = sorted({member for member, _entry in series})
-    is_watched = any(_runs(past.timelines[member], last_ns, last_ns + PROBE_NS) for member in observers)
-    until_ns = min(past.next_sign_of_life(peer, last_ns) or NEVER, last_ns + PROBE_NS // 2 if is_watched else NEVER)
-    span, evidence = (since_ns, until_ns), [first, last]
-    own = past.timelines.get(peer)
-    is_running = own is not None and _runs(own, since_ns, last_ns - PROBE_NS // 2)
-    woke_ns = (own and own.log.next_written_ns(since_ns - PROBE_NS)) or 0
-    if own is not None and is_running and woke_ns > max(since_ns, last_ns - PROBE_NS // 2):
-        text = f"{name} did not respond to its peers and logged nothing, and then continued without a restart."
-        if silent_ns := own.log.last_written_ns(since_ns):
-            text += f" By the gap in its log, this lasted {duration_text(woke_ns - silent_ns)} at most."
-        return _noticed_late(
-            _loss("frozen", name, (since_ns, min(woke_ns, until_ns)), text, evidence, is_probable=True)
-        )
-    content = [member for member in past.timelines if member not in {peer, *observers}]
-    is_reached = any(_runs(past.timelines[member], since_ns, since_ns + FIRST_PROBE_NS) for member in content)
-    if is_running or (is_reached and len(observers) == 1):
-        names = tuple(sorted({name, *map(past.name, observers)}))
-        text = f"{past.name(observer)} gets no response from {name}, although both are running."
-        fault = _loss("broken_link", name, span, text, evidence, is_probable=True)
-        return _noticed_late(replace(fault, members=names, is_lost=False))
-    stays = [past.timelines[member].stay_at(entry.at_ns) for member, entry in series]
-    led = [stay for stay, (_one, entry) in zip(stays, series, strict=True) if stay and stay.until_ns >= entry.at_ns]
-    if not led or any(stay.leader == peer for stay in led):
-        return None  # it can be the observer that is cut off, or just this link
-    is_probable = len(observers) == 1 and not any(stay.leader == stay.member for stay in led)
-    text = f"{name} does not respond to {names_text([*map(past.name, observers)])}. No log from it shows why."
-    fault = _loss("unreachable", name, span, text, evidence, is_probable=is_probable)
+    is_over = past.end_ns > last_ns + PROBE_NS
+    until_ns = min(past.next_sign_of_life(peer, last_ns) or NEVER, last_ns if is_over else NEVER)
+    span, evidence, own = (since_ns, until_ns), [first, last], past.timelines.get(peer)
+    # A member that is cut off itself gets no response either.
+    if not any(_has_leader(past.timelines[member], since_ns) for member in observers):
+        return None
+    text = f"{names_text([*map(past.name, observers)])} cannot reach {name}."
+    woke_ns = (own and own.log.next_written_ns(since_ns)) or NEVER
+    if own and len(observers) == 1 and woke_ns < last_ns - PROBE_NS // 2 and _has_leader(own, since_ns):
+        fault = _loss("broken_link", name, span, f"{text} Both are running.", evidence, is_probable=True)
+        return replace(fault, members=tuple(sorted({name, past.name(observer)})), is_lost=False, is_begin_seen=False)
+    if own and last_ns - PROBE_NS // 2 < woke_ns < NEVER and (silent_ns := own.log.last_written_ns(since_ns)):
+        text += f" Its log has no line for {duration_text(woke_ns - silent_ns)}: it was frozen, or lines are missing."
+    fault = _loss("unreachable", name, span, text, evidence, is_probable=len(observers) == 1)
     index = bisect_right(falls, since_ns)
     if index and since_ns - falls[index - 1] < FIRST_PROBE_NS:
         fell_ns = falls[index - 1]
         if (past.next_sign_of_life(peer, fell_ns) or NEVER) > since_ns:
             return replace(fault, since_ns=fell_ns, is_probable=False)
-    return _noticed_late(fault)
-
-
-def _noticed_late(fault: LoggedFault) -> LoggedFault:
     return replace(fault, is_begin_seen=False)
 
 
-def _runs(timeline: Timeline, since_ns: int, until_ns: int) -> bool:
-    """Return whether one process of the member is known to have existed for all of that time."""
-    run = timeline.run_at(since_ns)
-    return run is not None and run.last_ns >= max(since_ns, until_ns)
+def _has_leader(timeline: Timeline, at_ns: int) -> bool:
+    """Return whether the member did not campaign around that time, although its log would show that."""
+    return timeline.watches(at_ns, at_ns + 4 * NS) and not timeline.campaigns(at_ns - 4 * NS, at_ns + 4 * NS)
 
 
 def _joined_links(faults: list[LoggedFault]) -> Iterator[LoggedFault]:

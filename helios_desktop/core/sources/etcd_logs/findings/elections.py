@@ -11,7 +11,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.findings.stops import Downtime, Stops
 from helios_desktop.core.sources.etcd_logs.history import LoggedOutage
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
-from helios_desktop.core.sources.etcd_logs.timeline.identities import Span
+from helios_desktop.core.sources.etcd_logs.timeline.identities import Span, merge_spans
 from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, Reign
 from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, Stay
 
@@ -20,7 +20,7 @@ from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, Stay
 class Succession:
     """The end of a reign.
 
-    handover: the line that shows a transfer. If it is a vote, the transfer is only probable
+    handover: the line that shows a transfer.
     stop:     that of the old leader, if it ended the reign
     """
 
@@ -55,7 +55,7 @@ def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) 
     last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
     losses, blocking = _losses(past, stops, old, last_ns, end_ns), past.blocking(old.leader, last_ns)
     causes = [*_own_account(past, old, end_ns), *([stop.ended] if stop else []), *losses[blocking - 1 : blocking]]
-    is_elected = new is not None and _is_won(old, new)
+    is_elected = new is not None and _is_won(old, new) and (blocking == 1 or _has_voters(past, new))
     if not causes and not (losses and (is_elected or any(stay.left for stay in old.last_stays))):
         return None
     if not causes and new is None and _goes_on(past, old):
@@ -74,22 +74,42 @@ def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) 
             causes = [(low_ns, max(low_ns, high_ns))]
     earliest_ns = 0 if old.elected is None else old.elected[0]
     low_ns, high_ns = (max(at_ns, earliest_ns) for at_ns in min(causes or losses, key=lambda span: span[1]))
+    # Only an election in the very next term rules out that there were leaders whose lines are missing.
+    limit_ns, is_lost = min(end_ns, past.end_ns), len(losses) >= blocking
+    known_ns = [limit_ns] * blocking if is_elected else _without_leader_until(past, stops, old, high_ns, limit_ns)
+    lasted_ns = known_ns[: blocking if is_lost else 1][-1]
+    if known_ns[0] < limit_ns:
+        return LoggedOutage((low_ns, high_ns), (lasted_ns, lasted_ns), is_proved=is_lost, is_end_seen=False)
     if new is None:
-        return LoggedOutage((low_ns, high_ns), None, is_proved=len(losses) >= blocking)
+        return LoggedOutage((low_ns, high_ns), None, is_proved=is_lost and lasted_ns == limit_ns)
     if new.elected is None and new.since_ns - high_ns < past.timers(old.leader).shortest_ns:
         # No election is that fast. The member that saw both may have been frozen since it last wrote a line.
         low_ns = max(earliest_ns, min(low_ns, past.timelines[new.stays[0].member].log.last_written_ns(low_ns)))
     # If no log shows the election, the members without a log may have held it at once.
     first_ns, last_ns = new.elected or (low_ns, new.since_ns)
     began = (min(low_ns, last_ns), min(high_ns, last_ns))
-    is_proved = is_elected or (new.elected is not None and len(losses) >= blocking and _is_contested(old, new))
-    return LoggedOutage(began, (max(first_ns, began[0]), last_ns), is_proved=is_proved)
+    is_proved = is_elected or (new.elected is not None and is_lost and _is_contested(old, new))
+    return LoggedOutage(began, (max(min(first_ns, lasted_ns), began[0]), last_ns), is_proved=is_proved)
+
+
+def _without_leader_until(past: ClusterPast, stops: Stops, old: Reign, since_ns: int, end_ns: int) -> list[int]:
+    """Return until when each voter kept campaigning or was down, the latest first, and `end_ns` at most."""
+    times = []
+    for member in past.config(old.leader, since_ns).voters | {old.leader}:
+        timeline, pause_ns = past.timelines.get(member), 4 * past.timers(member).longest_ns + NS
+        campaigns = timeline.campaigns(since_ns, end_ns) if timeline else []
+        spans = [(since_ns, since_ns), *((entry.line.first_ns, entry.line.last_ns) for entry in campaigns)]
+        at_ns = since_ns
+        while stop := stops.during(member, at_ns, end_ns):
+            spans.append((stop.ended[0], at_ns := stop.until_ns))
+        until_ns = merge_spans(spans, pause_ns)[0][1]
+        times.append(end_ns if until_ns + pause_ns >= end_ns else until_ns)
+    return sorted(times, reverse=True)
 
 
 def is_split(past: ClusterPast, old: Reign, new: Reign) -> bool:
     """Return whether the new leader forced a cluster of its own, while the old one went on."""
-    is_forced = new.own is not None and new.own.run.forced is not None
-    return is_forced and new.leader != old.leader and _goes_on(past, old, new.since_ns)
+    return new.is_forced and new.leader != old.leader and _goes_on(past, old, new.since_ns)
 
 
 def _goes_on(past: ClusterPast, reign: Reign, at_ns: int = 0) -> bool:
@@ -102,8 +122,15 @@ def _goes_on(past: ClusterPast, reign: Reign, at_ns: int = 0) -> bool:
 
 def _is_won(old: Reign, new: Reign) -> bool:
     """Return whether a majority of the old cluster gave up its leader, and no other one can lie between the two."""
-    is_forced = new.own is not None and new.own.run.forced is not None
-    return new.elected is not None and new.term <= old.term + 1 and not is_forced and _is_contested(old, new)
+    return new.elected is not None and new.term <= old.term + 1 and not new.is_forced and _is_contested(old, new)
+
+
+def _has_voters(past: ClusterPast, new: Reign) -> bool:
+    """Return whether another member took part. One that has forced a cluster of its own elects itself."""
+    if any(stay.member != new.leader for stay in new.stays):
+        return True
+    entries = past.timelines[new.leader].log.between(new.since_ns - NS, new.since_ns)
+    return any(entry.says is Says.GOT_VOTE and entry.peer != new.leader for entry in entries)
 
 
 def _is_contested(old: Reign, new: Reign) -> bool:
@@ -130,11 +157,6 @@ def _handover(past: ClusterPast, old: Reign, new: Reign) -> LineEntry | None:
             heir = stay.member if entry.says is Says.TAKES_OVER else entry.peer
             if heir == new.leader:
                 return entry
-    has_pre_votes = any(stay.pre_vote for stay in old.stays) or any(
-        stay.run.first.line.fields.get("pre-vote") == "true" for stay in new.stays
-    )
-    if has_pre_votes and not _is_contested(old, new):
-        return next((stay.ballot for stay in new.stays if stay.ballot), None)
     return None
 
 

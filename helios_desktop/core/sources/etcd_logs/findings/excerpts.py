@@ -9,8 +9,7 @@ from typing import Final
 from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.findings.contacts import STARTING_CAMPAIGNS
-from helios_desktop.core.sources.etcd_logs.findings.starts import NOT_JOINED
-from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage
+from helios_desktop.core.sources.etcd_logs.history import LoggedFault
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says
 from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, FaultTimes, in_series
 from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, PROBE_NS, Timeline
@@ -18,49 +17,26 @@ from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, PROBE_
 _PAUSE_NS: Final = 60 * NS
 
 
-def unexplained_faults(
-    past: ClusterPast, faults: Sequence[LoggedFault], outages: Sequence[LoggedOutage]
-) -> list[LoggedFault]:
+def unexplained_faults(past: ClusterPast, faults: Sequence[LoggedFault]) -> list[LoggedFault]:
     """Return the faults that add to those which were found already."""
     known = FaultTimes(fault for fault in faults if fault.is_lost or fault.cause == "data_lost")
     found = [fault for timeline in past.timelines.values() for fault in _mismatches(past, timeline, known)]
     found += _without_first_leader(past, FaultTimes([*(fault for fault in faults if fault.is_lost), *found]))
-    found += (*_first_change(past), *_removed(past, known))
-    found += _unreached(past, FaultTimes([*faults, *found]))
-    spans = [(outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else NEVER) for outage in outages]
-    spans += [(fault.since_ns, fault.until_ns or NEVER) for fault in found]
-    for timeline in past.timelines.values():
-        for fault in _not_joined(timeline):
-            until_ns = fault.until_ns or NEVER
-            is_explained = any(first_ns <= until_ns and fault.since_ns <= last_ns for first_ns, last_ns in spans)
-            if not is_explained and not known.overlap(timeline.log.name, fault.since_ns, until_ns):
-                found.append(fault)
-    return found
-
-
-def _series(entries: Iterator[LineEntry]) -> Iterator[Sequence[LineEntry]]:
-    return in_series(entries, lambda entry, other: other.line.first_ns - entry.line.last_ns <= _PAUSE_NS)
-
-
-def _until_ns(timeline: Timeline, last: LineEntry) -> int | None:
-    """Return the end of what is logged again and again; None if the log ends too soon after it."""
-    return last.line.last_ns if timeline.log.covered[-1][1] - last.line.last_ns > _PAUSE_NS else None
+    return [*found, *_first_change(past), *_removed(past, known)]
 
 
 def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Iterator[LoggedFault]:
     """Both sides log the same, so the lines do not show which one is wrong."""
     name = timeline.log.name
-    for series in _series(entry for entry in timeline.log.entries if entry.line.msg.endswith("cluster ID mismatch")):
+    entries = (entry for entry in timeline.log.entries if entry.line.msg.endswith("cluster ID mismatch"))
+    for series in in_series(entries, lambda entry, other: other.line.first_ns - entry.line.last_ns <= _PAUSE_NS):
         peers = sorted({past.name(entry.peer) for entry in series if entry.peer})
-        since_ns, until_ns = series[0].line.first_ns, _until_ns(timeline, series[-1])
+        since_ns, last_ns = series[0].line.first_ns, series[-1].line.last_ns
+        until_ns = last_ns if past.end_ns - last_ns > _PAUSE_NS else None
         if not any(known.overlap(member, since_ns, until_ns) for member in (name, *(peers or [""]))):
             detail = members_text(peers) if peers else "a peer"
             text = f"{name} has a different cluster ID from {detail}, so they ignore each other's messages."
             yield LoggedFault("cluster_ids_differ", (name,), since_ns, until_ns, text, (series[0].line,), detail=detail)
-
-
-def _has_no_leader(entry: LineEntry) -> bool:
-    return entry.says in {Says.PRE_CANDIDATE, Says.CANDIDATE} or entry.line.msg == "serving /health false; no leader"
 
 
 def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
@@ -68,7 +44,7 @@ def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[Logg
     end_ns = min((reign.since_ns for reign in past.reigns), default=NEVER)
     seeking: dict[str, list[LineEntry]] = {}
     for member, timeline in past.timelines.items():
-        signs = list(filter(_has_no_leader, timeline.log.between(0, end_ns - DELAY_NS)))
+        signs = timeline.campaigns(0, end_ns - DELAY_NS)
         if not signs or known.overlap(timeline.log.name, signs[0].at_ns, signs[-1].at_ns):
             continue
         # The members of a new cluster wait for each other.
@@ -88,7 +64,7 @@ def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[Logg
     names = members_text([past.name(member) for member in seeking])
     text = f"The campaigns of {names} get no majority. Writes are stopped, unless the other members have a quorum."
     lines = tuple(signs[0].line for signs in seeking.values())
-    until_ns = None if end_ns == NEVER else end_ns
+    until_ns = last_ns if min(end_ns, past.end_ns) - last_ns > PROBE_NS else None if end_ns == NEVER else end_ns
     yield LoggedFault("no_quorum_logged", (), since_ns, until_ns, text, lines, is_begin_seen=False)
 
 
@@ -115,62 +91,3 @@ def _removed(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
         if end and is_removed and not known.overlap(name, end.at_ns, end.at_ns):
             text = f"{name} has shut down, because it was removed from the cluster."
             yield LoggedFault("removed_member", (name,), end.at_ns, None, text, (end.line,), is_lost=True)
-
-
-def _unreached(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
-    """Yield the peers whose probes fail for any reason. If the member itself were cut off, it would campaign."""
-    probes: dict[str, list[tuple[Timeline, LineEntry]]] = {}
-    for member, timeline in past.timelines.items():
-        for entry in timeline.probes:
-            is_member = entry.peer in past.config(member, entry.at_ns).members
-            if is_member and timeline.has_joined(entry.at_ns) and not past.is_awaited(entry.peer, entry.at_ns):
-                probes.setdefault(entry.peer, []).append((timeline, entry))
-    for peer, own in sorted(probes.items()):
-        own.sort(key=lambda probe: probe[1].at_ns)
-        for series in in_series(
-            own, lambda earlier, other: other[1].line.first_ns - earlier[1].line.last_ns <= _PAUSE_NS
-        ):
-            (timeline, first), (last_timeline, last), name = series[0], series[-1], past.name(peer)
-            since_ns, last_ns = first.line.first_ns, last.line.last_ns
-            if (
-                last_ns - since_ns >= 4 * NS
-                and not any(known.overlap(member, since_ns - PROBE_NS, last_ns) for member in (name, timeline.log.name))
-                and not any(map(_has_no_leader, timeline.log.between(since_ns - PROBE_NS, last_ns)))
-            ):
-                text = f"{timeline.log.name} cannot reach {name}. The logs do not show since when."
-                until_ns = past.next_sign_of_life(peer, last_ns) or _until_ns(last_timeline, last)
-                lines = (first.line, last.line)
-                yield LoggedFault(
-                    "unreachable",
-                    (name,),
-                    since_ns,
-                    until_ns,
-                    text,
-                    lines,
-                    is_lost=True,
-                    is_probable=True,
-                    is_begin_seen=False,
-                )
-
-
-def _not_joined(timeline: Timeline) -> Iterator[LoggedFault]:
-    name = timeline.log.name
-    for series in _series(entry for entry in timeline.log.entries if entry.line.msg == NOT_JOINED):
-        first, last = series[0], series[-1]
-        later = timeline.log.between(last.at_ns, NEVER)
-        joined_ns = next((entry.at_ns for entry in later if entry.says is Says.PUBLISHED), _until_ns(timeline, last))
-        # One that joins in the end may just have waited for a large snapshot.
-        if last.line.last_ns - first.line.first_ns >= (10 * NS if joined_ns is None else 10 * _PAUSE_NS):
-            text = f"{name} is running, but has not joined the cluster since it started, and serves no clients."
-            lines = (first.line, last.line)
-            yield LoggedFault(
-                "not_ready",
-                (name,),
-                first.at_ns,
-                joined_ns,
-                text,
-                lines,
-                is_lost=True,
-                is_probable=True,
-                is_begin_seen=False,
-            )

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.findings.elections import (
     Succession,
     contact_ended,
@@ -74,7 +75,10 @@ def _of_followers(past: ClusterPast, stops: Stops, reign: Reign, end_ns: int) ->
             if stay.left is not None and has_timed_out(stay):
                 back_ns = after.since_ns if after is not None and after.run is stay.run else None
                 began = contact_ended(past, stay, stay.left)
-                yield _Absence(member, began, back_ns or stay.run.last_ns, back_ns is not None)
+                until_ns = back_ns or stay.run.last_ns
+                last = [stay.left, *past.timelines[member].campaigns(stay.left.at_ns, until_ns)][-1].line
+                is_known = until_ns - last.last_ns < 2 * past.timers(member).longest_ns + NS
+                yield _Absence(member, began, until_ns if is_known else last.last_ns, is_known and back_ns is not None)
         at_ns = reign.since_ns
         while (stop := stops.during(member, at_ns, end_ns)) is not None:
             at_ns = stop.until_ns

@@ -126,6 +126,13 @@ def find_failure(process: Sequence[LogLine]) -> StartFailure | None:
     return None if has_joined else _find_why_it_waits(process)
 
 
+def is_outlived(failure: StartFailure, process: Sequence[LogLine]) -> bool:
+    """Return whether the member worked after a fatal error. Then the start of its next process is missing."""
+    last = failure.lines[0]
+    later = (line for line in process if line.at_ns > last.at_ns + _YOUNG_NS and line.level == "info")
+    return last.level in _FATAL_LEVELS and any(not line.msg.startswith("server has ") for line in later)
+
+
 def last_failure(lines: Sequence[LogLine]) -> tuple[StartFailure | None, Sequence[LogLine]]:
     """Return why a member does not run at the end of its log, and the lines of the process that shows it."""
     *earlier, last = list(split_by_process(lines))[-2:] or [()]

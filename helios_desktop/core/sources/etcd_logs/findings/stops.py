@@ -12,12 +12,13 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says
 from helios_desktop.core.sources.etcd_logs.timeline.identities import Span
-from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, error_of
-from helios_desktop.core.sources.etcd_logs.timeline.members import FIRST_PROBE_NS, NEVER, Run, Stay, Timeline
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, NO_RESPONSE, ClusterPast, error_of
+from helios_desktop.core.sources.etcd_logs.timeline.members import FIRST_PROBE_NS, NEVER, PROBE_NS, Run, Stay, Timeline
 
 _CLOSED: Final = re.compile(r"^(?!.*on pipeline).*(?:\bEOF\b|connection reset)|connection refused|find local node")
 """A member that shuts down forgets its peers before it stops listening. In the text format, only that shows it."""
 _REFUSED: Final = re.compile("connection refused")
+_ABRUPT: Final = re.compile("unexpected EOF|reset")
 _RECONNECT_NS: Final = NS // 2
 """A connection that is back sooner was only replaced. That happens long after a machine is back."""
 _EXACT_NS: Final = 2 * NS
@@ -31,11 +32,11 @@ class ProcessEnd(Enum):
     SIGNALLED = "{name} was shut down by a signal, such as SIGTERM."
     REMOVED = "{name} shut down because it was removed from the cluster."
     CRASHED = "{name} crashed with an error in its log."
-    KILLED = "{name} was killed or crashed: its connections were closed, and its log has no shutdown."
+    KILLED = "{name} was killed or crashed: its connections were closed abruptly."
     MACHINE_LOST = (
-        "{name} stopped without logging a shutdown, and its connections stayed open. Its machine was probably lost."
+        "{name} did not respond to its peers until it was started again. Its machine was probably lost or cut off."
     )
-    UNNOTICED = "{name} was started again, and its log has no shutdown. It was killed, or its machine was lost."
+    UNNOTICED = "{name} was started again. The logs do not show how it had ended."
     CLOSED = "{name} closed its connections cleanly, as in a shutdown."
     CUT = "The connections of {name} were closed abruptly, which suggests a kill or a crash."
     REFUSING = "{name} refused the connections of its peers."
@@ -45,7 +46,6 @@ _DETAILS: Final = {
     ProcessEnd.CRASHED: "crashed",
     ProcessEnd.KILLED: "killed or crashed",
     ProcessEnd.MACHINE_LOST: "machine probably lost",
-    ProcessEnd.UNNOTICED: "no shutdown logged",
 }
 """For the ends that “stopped” alone would make sound deliberate."""
 _VARIANTS: Final = {ProcessEnd.CRASHED: "crashed", ProcessEnd.KILLED: "killed", ProcessEnd.MACHINE_LOST: "machine_lost"}
@@ -57,7 +57,7 @@ class Downtime:
     """A time in which a member did not run.
 
     ended:    when its process ended; `since_ns` is the best estimate
-    until_ns: when it ran again
+    until_ns: when it ran again; without `is_end_seen`, the last time at which it is known to have been down
     """
 
     member: str
@@ -67,6 +67,7 @@ class Downtime:
     until_ns: int
     evidence: list[LineEntry]
     run: Run | None = None
+    is_end_seen: bool = True
 
     @property
     def is_orderly(self) -> bool:
@@ -77,7 +78,7 @@ class Downtime:
         """Return the downtime as a fault."""
         name = past.name(self.member)
         is_seen_by_peers = self.ending in {ProcessEnd.CLOSED, ProcessEnd.CUT, ProcessEnd.REFUSING}
-        return LoggedFault(
+        fault = LoggedFault(
             cause="stopped",
             members=(name,),
             since_ns=self.since_ns,
@@ -90,6 +91,7 @@ class Downtime:
             is_probable=is_seen_by_peers,
             is_begin_seen=self.ended[1] - self.ended[0] < _EXACT_NS,
         )
+        return fault if self.is_end_seen else fault.known_until(self.until_ns)
 
 
 class Stops:
@@ -138,23 +140,46 @@ class Stops:
         return kept
 
     def _by_own_log(self, timeline: Timeline) -> Iterator[Downtime]:
-        runs, member = timeline.runs, timeline.log.member_id
-        stop = None
+        runs, stop = timeline.runs, None
         for run, following in zip(runs, [*runs[1:], None], strict=False):
-            is_next = following is not None and timeline.log.covers(run.last_ns, following.since_ns)
-            restart = following if is_next else None
+            restart = following if following is not None and following.is_begin_seen else None
             # A start that fails does not end a stop, and before the first start that works there is none.
             if not (run.is_replaying and run.end is not None and not any(state[3] for state in run.states)):
                 if stop is not None:
                     yield stop
                 stop = self._ending(timeline, run, restart)
-            if stop is not None and restart is not None:
+            if stop is None:
+                continue
+            if restart is not None and (stop.ending is ProcessEnd.UNNOTICED or not self._has_run(stop, run, restart)):
                 stop.until_ns = max((restart.raft_start or restart.first).at_ns, stop.since_ns + 1)
-            elif stop is not None:
-                back_ns = self._past.next_sign_of_life(member, run.last_ns + NS) or NEVER
-                stop.until_ns = min(back_ns, NEVER if following is None else following.since_ns)
+            else:
+                self._find_end(stop, max(stop.since_ns, run.last.at_ns))
+                yield stop
+                stop = None
         if stop is not None:
             yield stop
+
+    def _has_run(self, stop: Downtime, run: Run, restart: Run) -> bool:
+        """Return whether there was another process between two that the log has."""
+        is_ahead = restart.raft_start is not None and restart.raft_start.term > run.term > 0
+        seen_ns = self._past.last_sign_of_life(stop.member, restart.since_ns - NS)
+        return (is_ahead and run.end is not None) or seen_ns > max(stop.since_ns, run.last_ns) + NS
+
+    def _find_end(self, stop: Downtime, down_ns: int) -> None:
+        """End a stop whose next start is in no log. It lasts only while peers keep missing the member."""
+        past, own = self._past, self._past.timelines.get(stop.member)
+        written_ns = own and own.log.next_written_ns(down_ns + _EXACT_NS)
+        back_ns = min(past.next_sign_of_life(stop.member, down_ns + _RECONNECT_NS) or NEVER, written_ns or NEVER)
+        due_ns, probes = down_ns + FIRST_PROBE_NS, self._probes[stop.member]
+        for probe in probes[bisect_left(probes, down_ns, key=lambda probe: probe.at_ns) :]:
+            if probe.line.first_ns > min(due_ns, back_ns):
+                break
+            down_ns = min(max(down_ns, probe.line.last_ns), back_ns)
+            due_ns = down_ns + PROBE_NS
+        last_ns = min(back_ns, past.end_ns) - _EXACT_NS
+        is_watched = any(peer.watches(down_ns, last_ns) for peer in past.timelines.values() if peer is not own)
+        stop.is_end_seen = last_ns <= (due_ns if is_watched else down_ns)
+        stop.until_ns = max(back_ns if stop.is_end_seen else down_ns, stop.since_ns + 1)
 
     def _ending(self, timeline: Timeline, run: Run, restart: Run | None) -> Downtime | None:
         member, slack_ns = timeline.log.member_id, timeline.log.slack_ns
@@ -167,22 +192,24 @@ class Stops:
             return Downtime(member, ending, (at_ns - slack_ns, latest_ns), at_ns, NEVER, [run.end], run)
         if restart is None:
             return None
-        last_ns, start = run.last_ns, restart.first
-        if closing := self._closing(member, last_ns, start.at_ns, DELAY_NS + slack_ns):
+        start = restart.first
+        last_ns = max(run.last_ns, self._past.last_sign_of_life(member, start.at_ns - NS) - DELAY_NS)
+        closing = self._closing(member, last_ns, start.at_ns, DELAY_NS + slack_ns)
+        if closing and not _REFUSED.search(error_of(closing)):
             at_ns = max(closing.at_ns, last_ns)
-            if not _REFUSED.search(error_of(closing)):
-                ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
-                return Downtime(member, ProcessEnd.KILLED, ended, at_ns, NEVER, [closing, start], run)
-        probe = _first(self._probes[member], last_ns, start.at_ns)
+            ended = (max(last_ns, at_ns - DELAY_NS) - slack_ns, at_ns + slack_ns)
+            ending = ProcessEnd.KILLED if _ABRUPT.search(error_of(closing)) else ProcessEnd.CLOSED
+            return Downtime(member, ending, ended, at_ns, NEVER, [closing, start], run)
+        if not timeline.log.covers(run.last_ns, start.at_ns):
+            return Downtime(member, ProcessEnd.UNNOTICED, (last_ns, start.at_ns), start.at_ns, NEVER, [start], run)
+        probe = _first(self._probes[member], last_ns + _EXACT_NS, start.at_ns)
         ended, evidence = (last_ns, (probe or start).at_ns), [start, *filter(None, [probe])]
         stay = timeline.stay_at(last_ns)
-        if stay is not None and stay.run is run and stay.left is None and (missed := self._missed(stay, ended)):
+        is_missed = stay and stay.run is run and stay.left is None and (probe or start.at_ns - last_ns < FIRST_PROBE_NS)
+        if stay and is_missed and (missed := self._missed(stay, ended)):
             ended, evidence = missed[0], [start, missed[1]]
-        is_lost = len(evidence) > 1 and not (probe and _REFUSED.search(error_of(probe)))
-        since_ns = ended[1] if len(evidence) > 1 else start.at_ns
-        return Downtime(
-            member, ProcessEnd.MACHINE_LOST if is_lost else ProcessEnd.UNNOTICED, ended, since_ns, NEVER, evidence, run
-        )
+        ending = ProcessEnd.MACHINE_LOST if probe and NO_RESPONSE.search(error_of(probe)) else ProcessEnd.UNNOTICED
+        return Downtime(member, ending, ended, ended[1], NEVER, evidence, run)
 
     def _closing(self, member: str, last_ns: int, start_ns: int, margin_ns: int) -> LineEntry | None:
         """Return the first connection that was closed after the last line of a process, and stayed so until the next.
@@ -219,15 +246,16 @@ class Stops:
             if entry.at_ns < until_ns or is_logged or member not in config.members:
                 continue
             error, at_ns = error_of(entry), entry.at_ns
-            until_ns = self._past.next_sign_of_life(member, at_ns + _RECONNECT_NS) or NEVER
-            if _REFUSED.search(error):
-                if not self._past.is_awaited(member, at_ns):
-                    yield Downtime(
-                        member, ProcessEnd.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, until_ns, [entry]
-                    )
+            if not _REFUSED.search(error):
+                ending = ProcessEnd.CUT if _ABRUPT.search(error) else ProcessEnd.CLOSED
+                stop = Downtime(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, NEVER, [entry], run)
+            elif self._past.is_awaited(member, at_ns):
+                continue
             else:
-                ending = ProcessEnd.CUT if "unexpected EOF" in error or "reset" in error else ProcessEnd.CLOSED
-                yield Downtime(member, ending, (at_ns - DELAY_NS, at_ns), at_ns, until_ns, [entry], run)
+                stop = Downtime(member, ProcessEnd.REFUSING, (at_ns - FIRST_PROBE_NS, at_ns), at_ns, NEVER, [entry])
+            self._find_end(stop, at_ns)
+            until_ns = stop.until_ns + _RECONNECT_NS
+            yield stop
 
 
 def _first(entries: list[LineEntry], since_ns: int, until_ns: int) -> LineEntry | None:

@@ -1,6 +1,6 @@
 """The faults that the lines of a member show directly, without a look at Raft. Pure.
 
-A busy cluster logs slow requests and late heartbeats all day. So most of them count only if they last, or do harm.
+A busy cluster logs slow requests and late heartbeats all day. They name no cause, so they are no faults.
 """
 
 import re
@@ -13,18 +13,21 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.model.formatting import count_text, duration_text, size_text
-from helios_desktop.core.model.sentences import members_text, names_text
+from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.findings.starts import (
+    NOT_JOINED,
     STARTING,
     StartFailure,
     find_failure,
     find_ready,
+    is_outlived,
     split_by_process,
 )
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault
 from helios_desktop.core.sources.etcd_logs.parse.line import LogLine
 from helios_desktop.core.sources.etcd_logs.parse.messages import duration_ns
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import FaultTimes
 
 Lines = Sequence[LogLine]
 
@@ -33,23 +36,17 @@ _PAUSE_NS: Final = 10 * NS
 """What is logged all the time while it lasts is over after such a pause."""
 SLOW_APPLY: Final = "apply request took too long"
 _HUNG_NS: Final = 5 * NS
-_LATE_COUNT: Final = 10
-_LATE_NS: Final = NS // 10
 _LARGE_READ_BYTES: Final = 10_000_000
 _LARGE_READS_BYTES: Final = 250_000_000
 """Within a minute."""
-_COSTLY_BYTES: Final = 2000
-_LONG_COMPACTION_NS: Final = 5 * NS
 _FILES_PERIOD_NS: Final = 11 * _MINUTE_NS
 """etcd counts its open files every ten minutes."""
 _RESERVED_FILES: Final = 150
 """etcd keeps this many open files for its data and its peers."""
 _RETRY_NS: Final = 5 * _MINUTE_NS
 """A client that is rejected tries again within this time, also if Kubernetes restarts it."""
-_UPGRADE_NS: Final = 60 * _MINUTE_NS
 _ELECTED: Final = re.compile(r" (?:became|elected|changed) leader ")
 _EXPIRED: Final = re.compile(r"x509: certificate has expired.* is after ")
-_VERSION: Final = re.compile(r"\d{1,3}\.\d{1,3}(?=\.)")
 
 
 class MemberLines:
@@ -95,47 +92,25 @@ class MemberLines:
 def find_signs(members: Sequence[MemberLines], names: Mapping[str, str]) -> list[LoggedFault]:
     """Return the faults, in no order. `names` are those of all members, by id."""
     elections = sorted(line.at_ns for member in members for line in member.lines if _ELECTED.search(line.msg))
-    found = list(_mixed_versions(members))
+    found: list[LoggedFault] = []
     for member in members:
-        own = [*_start_failures(member), *_defragmentations(member), *_slow_syncs(member, elections)]
-        own += _large_reads(member)
-        # Each of these can be the effect of those before it.
-        for find in (_late_heartbeats, _long_compactions, _slow_writes):
-            own += [fault for fault in find(member) if not _overlaps(fault, own)]
-        found += [*own, *_open_files(member), *_rejected_clients(member)]
+        found += [*_start_failures(member), *_defragmentations(member), *_slow_syncs(member, elections)]
+        found += [*_large_reads(member), *_open_files(member), *_rejected_clients(member)]
     rejected = [fault for fault in found if fault.cause == "rejected_certificate"]
-    expired = [fault for fault in _expired_certificates(members, names) if not _overlaps(fault, rejected)]
+    known, expired = FaultTimes(rejected), list(_expired_certificates(members, names))
     if rejected or expired:  # a peer is rejected with the same line as a client
         found = [fault for fault in found if fault.cause != "rejected_clients"]
-    return found + expired
-
-
-def _overlaps(fault: LoggedFault, others: Iterable[LoggedFault]) -> bool:
-    """Return whether other faults of the same members cover most of the time of `fault`."""
-    end_ns = fault.until_ns or max(line.at_ns for line in fault.lines)
-    shared_ns = sum(
-        max(0, min(end_ns, (other.until_ns or end_ns) + NS) - max(fault.since_ns, other.since_ns - NS))
-        for other in others
-        if other.members == fault.members
-    )
-    return 2 * shared_ns > end_ns - fault.since_ns
+    return found + [fault for fault in expired if not known.overlap(fault.members[0], fault.since_ns, fault.until_ns)]
 
 
 def time_taken_ns(line: LogLine) -> int:
     """Return the duration in a line; 0 if it has none."""
-    fields = line.fields
-    return duration_ns(
-        fields.get("took") or fields.get("time spent") or fields.get("exceeded-duration") or fields.get("timeout")
-    )
+    return duration_ns(line.fields.get("took") or line.fields.get("time spent"))
 
 
 def start_of_ns(line: LogLine) -> int:
     """Return the start of what a line reports."""
     return min(line.first_ns, line.at_ns - time_taken_ns(line))
-
-
-def _length_ns(burst: Lines) -> int:
-    return burst[-1].last_ns - start_of_ns(burst[0])
 
 
 def in_bursts(lines: Iterable[LogLine], pause_ns: int) -> list[list[LogLine]]:
@@ -171,19 +146,8 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
     present: tuple[StartFailure, int] | None = None
 
     def fault(failure: StartFailure, since_ns: int, until_ns: int | None) -> LoggedFault:
-        text, is_probable = failure.text(member.name), failure.is_probable
-        return LoggedFault(
-            failure.cause,
-            (member.name,),
-            since_ns,
-            until_ns,
-            text,
-            failure.lines,
-            True,
-            is_probable,
-            True,
-            failure.quote,
-        )
+        found = LoggedFault(failure.cause, (member.name,), since_ns, until_ns, failure.text(member.name), failure.lines)
+        return replace(found, is_lost=True, is_probable=failure.is_probable, detail=failure.quote)
 
     for process in split_by_process(member.lines):
         failure, ready = find_failure(process), find_ready(process)
@@ -197,8 +161,12 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
             yield fault(*present, (ready or process[0]).at_ns)
             present = None
         if present is None and failure is not None:
-            has_run = ready is not None or process[0].msg != STARTING
+            is_late = failure.lines[0].at_ns - process[0].at_ns > _PAUSE_NS and failure.lines[-1].msg != NOT_JOINED
+            has_run = ready is not None or process[0].msg != STARTING or is_late
             present = failure, (failure.lines[0] if has_run else process[0]).at_ns
+        if present is not None and failure is not None and is_outlived(failure, process):
+            yield fault(*present, None).known_until(failure.lines[0].at_ns)
+            present = None
     if present is not None:
         yield fault(*present, None)
 
@@ -229,17 +197,6 @@ def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[Logge
             )
 
 
-def _late_heartbeats(member: MemberLines) -> Iterator[LoggedFault]:
-    late = [line for line in member.saying("leader failed to send out heartbeat") if time_taken_ns(line) >= _LATE_NS]
-    for burst in in_bursts(late, _PAUSE_NS // 2):
-        if sum(line.count for line in burst) >= _LATE_COUNT and _length_ns(burst) >= _PAUSE_NS // 2:
-            worst = max(burst, key=time_taken_ns)
-            delay = duration_text(time_taken_ns(worst))
-            text = f"{member.name} sends heartbeats up to {delay} late. A lack of CPU time would look the same."
-            detail = f"heartbeats {delay} late"
-            yield member.fault("slow_disk", burst, text, worst=worst, is_probable=True, detail=detail)
-
-
 def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:
     lines = member.saying("defragmenting", "finished defragmenting", "failed to defragment", STARTING)
     for line, following in pairwise([*lines, None]):
@@ -248,7 +205,10 @@ def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:
             shown, until_ns = ((line,), None) if following is None else ((line, following), following.at_ns)
             size = _number(line, "current-db-size-bytes")
             detail = size_text(size) if size else ""
-            yield LoggedFault("defragmentation", (member.name,), line.at_ns, until_ns, text, shown, detail=detail)
+            fault = LoggedFault("defragmentation", (member.name,), line.at_ns, until_ns, text, shown, detail=detail)
+            # The line about its end can be missing, and the next one can belong to a later defragmentation.
+            unexplained_ns = (start_of_ns(following) if following else member.end_ns) - line.at_ns
+            yield fault if unexplained_ns < _PAUSE_NS else fault.known_until(line.at_ns)
 
 
 def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
@@ -273,41 +233,6 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
         yield member.fault(
             "large_reads", burst, text, worst=worst, detail=f"{size_text(largest)} per read", value=largest
         )
-
-
-def _long_compactions(member: MemberLines) -> Iterator[LoggedFault]:
-    """A compaction pauses between its steps, so its duration alone shows no harm."""
-    slow = member.saying(SLOW_APPLY)
-    for line in member.saying("finished scheduled compaction"):
-        took_ns, began_ns = time_taken_ns(line), start_of_ns(line)
-        if took_ns < _LONG_COMPACTION_NS:
-            continue
-        during, before = (lines_between(slow, end_ns - took_ns, end_ns) for end_ns in (line.at_ns, began_ns))
-        if sum(map(time_taken_ns, during)) >= max(took_ns // 4, 3 * sum(map(time_taken_ns, before))):
-            worst = max(during, key=time_taken_ns)
-            took, delay = duration_text(took_ns), duration_text(time_taken_ns(worst))
-            text = f"A compaction on {member.name} takes {took}, and requests wait for up to {delay} meanwhile."
-            yield LoggedFault("long_compaction", (member.name,), began_ns, line.at_ns, text, (line, worst), detail=took)
-
-
-def _slow_writes(member: MemberLines) -> Iterator[LoggedFault]:
-    """Writes are applied one after the other. If the slow ones alone take most of the time, the others queue up."""
-    writes = [line for line in member.saying(SLOW_APPLY) if not line.fields.get("prefix")]
-    for burst in in_bursts(writes, 2 * NS):
-        length_ns = _length_ns(burst)
-        limits_ns = (duration_ns(line.fields.get("expected-duration")) * (line.count - 1) for line in burst)
-        if (
-            len(burst) > 2
-            and length_ns >= _PAUSE_NS
-            and sum(map(time_taken_ns, burst)) + sum(limits_ns) >= length_ns // 2
-        ):
-            worst = max(burst, key=time_taken_ns)
-            took = duration_text(time_taken_ns(worst))
-            text = f"{member.name} spends most of its time on slow writes, of up to {took}."
-            # A write that returns little has little to do, so it has waited for the disk.
-            costly_ns = sum(time_taken_ns(line) for line in burst if _number(line, "response size") >= _COSTLY_BYTES)
-            cause = "overload" if 2 * costly_ns > sum(map(time_taken_ns, burst)) else "slow_disk"
-            yield member.fault(cause, burst, text, worst=worst, is_probable=True, detail=f"writes of {took}")
 
 
 def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
@@ -346,24 +271,3 @@ def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, st
             yield peer_lines.fault(
                 "certificate", burst, f"The peer certificate of {name} has expired.", detail="expired"
             )
-
-
-def _mixed_versions(members: Sequence[MemberLines]) -> Iterator[LoggedFault]:
-    """Yield the times in which the minor versions differ, and no member is started for longer than an upgrade takes."""
-    starts = sorted(
-        ((line, member) for member in members for line in member.saying(STARTING)), key=lambda pair: pair[0].at_ns
-    )
-    present: dict[MemberLines, LogLine] = {}
-    for (line, member), following in zip(starts, [*(line for line, _member in starts[1:]), None], strict=False):
-        present[member] = line
-        due_ns = line.at_ns + _UPGRADE_NS
-        # A member whose log has ended may have been upgraded or replaced since.
-        versions = {
-            found[0]: start
-            for member, start in present.items()
-            if member.lines[-1].at_ns >= due_ns and (found := _VERSION.match(str(start.fields.get("etcd-version"))))
-        }
-        if len(versions) > 1 and (following is None or following.at_ns >= due_ns):
-            detail, until_ns = names_text(sorted(versions)), None if following is None else following.at_ns
-            text, lines = f"The members run different versions: {detail}.", tuple(versions.values())
-            yield LoggedFault("mixed_versions", (), line.at_ns, until_ns, text, lines, detail=detail)

@@ -5,19 +5,22 @@ from bisect import bisect_left
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from itertools import islice, pairwise
+from itertools import chain, islice, pairwise
 from typing import Final
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says, as_id, read_config, read_entry
+from helios_desktop.core.sources.etcd_logs.timeline.holes import find_holes
 
 Span = tuple[int, int]
 
 _DISORDER_NS: Final = 3 * NS
 """If the time in a file goes back by more, another log begins there."""
-_QUIET_NS: Final = 900 * NS
-"""If more time lies between two files of a member, one is taken to be missing."""
+_ROTATION_NS: Final = NS
+"""If more time lies between two files of one process, lines can be missing there."""
+_RESTART_NS: Final = 900 * NS
+"""The same for a file that begins with a start."""
 _MAX_NAME: Final = 63
 _SUFFIXES: Final = re.compile(r"(?:[.-](?:log|txt|json|jsonl|journal|out|err|gz|xz|bz2|zst|\d{8,}|old)|\.\d+)+$")
 _PUBLISHED_NAME: Final = re.compile(r"Name:(\S+) ")
@@ -128,21 +131,23 @@ def identify(files: Sequence[LogFile], known: Mapping[str, str] | None = None) -
 
 
 def _split(file: LogFile) -> list[_Part]:
-    parts, latest_ns, switches = [_Part(file)], 0, 0
     entries = [read_entry(line) for line in file.lines]
+    parts, latest_ns, is_mixed = [_Part(file)], 0, False
+    writers = set[str]()
     for entry in entries:
         part = parts[-1]
         if entry.at_ns < latest_ns - _DISORDER_NS:
             parts.append(_Part(file))
-            latest_ns = 0
+            latest_ns, writers = 0, set()
         elif entry.says is Says.START:
             parts.append(_Part(file, follows=part))
         elif entry.own and part.member_id and entry.own != part.member_id:
             parts.append(_Part(file))
-            switches += entry.at_ns - latest_ns < NS
+            is_mixed |= entry.own in writers or 0 <= entry.at_ns - latest_ns < NS
+        writers.add(entry.own)
         latest_ns = max(latest_ns, entry.at_ns)
         _add(parts[-1], entry)
-    if switches > len({part.member_id for part in parts}):
+    if is_mixed:
         parts = _unmix(file, entries)
     _share_seconds(file, parts)
     return parts
@@ -284,10 +289,21 @@ def _member_log(member_id: str, parts: list[_Part]) -> MemberLog:
     spans = {part: part.span for part in parts}
     # Between two processes in one file, the log is there although nothing was written.
     restarts = [(spans[part.follows][0], span[1]) for part, span in spans.items() if part.follows in spans]
-    covered = merge_spans([*spans.values(), *(span for span in restarts if span[0] <= span[1])], _QUIET_NS)
+    starts_ns = [entry.at_ns for entry in entries if entry.says is Says.START]
+    covered = merge_spans([*spans.values(), *(span for span in restarts if span[0] <= span[1])], _ROTATION_NS)
+    between = [
+        (before[1], after[0])
+        for before, after in pairwise(covered)
+        if after[0] - before[1] <= _RESTART_NS and any(0 <= at_ns - after[0] <= 2 * NS for at_ns in starts_ns)
+    ]
     written = merge_spans((span for part in parts for span in part.written), NS)
     host = next((part.file.host for part in reversed(parts) if part.file.host), "")
-    return MemberLog(member_id, "", host, entries, covered, written)
+    log = MemberLog(member_id, "", host, entries, [], written)
+    for first_ns, last_ns in merge_spans([*covered, *between], 0):
+        holes = (hole for hole in find_holes(list(log.between(first_ns, last_ns))) if hole[0] < hole[1])
+        edges = [first_ns, *chain.from_iterable(holes), last_ns]
+        log.covered += zip(edges[::2], edges[1::2], strict=True)
+    return log
 
 
 def _names(parts: dict[str, list[_Part]], logs: dict[str, MemberLog], known: Mapping[str, str]) -> dict[str, str]:

@@ -1,5 +1,6 @@
 """The timelines of all members side by side: who led when, and who was a member. Pure."""
 
+import re
 from bisect import bisect_left, bisect_right
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -10,7 +11,7 @@ from typing import Final, TypeVar
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault
-from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, MemberIds, Says, as_id, heartbeat_pause_ns
+from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, MemberIds, Says, as_id
 from helios_desktop.core.sources.etcd_logs.timeline.identities import ClusterLogs, Span, merge_spans
 from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, Run, Stay, Timeline, Timers, read_timeline
 
@@ -18,6 +19,8 @@ T = TypeVar("T")
 
 DELAY_NS: Final = NS // 4
 """How long a member that works can take to log what a peer did."""
+
+NO_RESPONSE: Final = re.compile("timeout|deadline exceeded|no route to host|is unreachable|host is down")
 
 _SIGNS_OF_LIFE: Final = frozenset(
     {Says.PEER_UP, Says.GOT_VOTE, Says.GOT_RESPONSE, Says.HIGHER_TERM, Says.REFUSED, Says.PRE_VOTE, Says.ELECTED}
@@ -47,6 +50,11 @@ class Reign:
         """The stay of the leader itself."""
         return next((stay for stay in self.stays if stay.member == self.leader), None)
 
+    @property
+    def is_forced(self) -> bool:
+        """Whether the leader was started with `--force-new-cluster`."""
+        return self.own is not None and self.own.run.forced is not None
+
     @cached_property
     def last_stays(self) -> list[Stay]:
         """The last stay of each member."""
@@ -58,6 +66,7 @@ class ClusterPast:
 
     def __init__(self, cluster: ClusterLogs) -> None:
         self.names = cluster.names
+        self.end_ns = max(log.covered[-1][1] for log in cluster.logs.values())
         self.timelines = {member: read_timeline(log) for member, log in cluster.logs.items()}
         self._timers = next((timeline.timers for timeline in self.timelines.values() if timeline.timers), Timers())
         setbacks = [setback for timeline in self.timelines.values() for setback in _setbacks(timeline)]
@@ -94,6 +103,12 @@ class ClusterPast:
         times = self._life.get(member, [])
         index = bisect_right(times, after_ns)
         return times[index] if index < len(times) else None
+
+    def last_sign_of_life(self, member: str, before_ns: int) -> int:
+        """Return when a peer last got a message or a connection from that member; 0 if none did."""
+        times = self._life.get(member, [])
+        index = bisect_left(times, before_ns)
+        return times[index - 1] if index else 0
 
     def is_awaited(self, member: str, at_ns: int) -> bool:
         """Return whether the member was added, and had shown no sign of life by then."""
@@ -152,15 +167,16 @@ class ClusterPast:
             slack_ns = self.timelines[stay.member].log.slack_ns
             if stay.first.says is Says.LEADER:
                 return stay.since_ns - slack_ns, stay.since_ns + slack_ns
-            if stay.ballot is not None and not self._has_just_woken(stay.member, stay.ballot.at_ns):
+            if stay.ballot is not None and not self._may_be_late(stay):
                 return stay.ballot.at_ns - DELAY_NS - slack_ns, stay.since_ns + slack_ns
         return None
 
-    def _has_just_woken(self, member: str, at_ns: int) -> bool:
-        """Return whether a leader is back from a pause. It then votes in an election that can be long over."""
-        entries = self.timelines[member].log.between(at_ns - NS, at_ns + NS)
-        pauses_ns = (heartbeat_pause_ns(entry) for entry in entries if entry.says is Says.LATE_HEARTBEAT)
-        return max(pauses_ns, default=0) > self.timers(member).shortest_ns
+    def _may_be_late(self, stay: Stay) -> bool:
+        """Return whether a leader learned of an election from others. After a pause, that can be long over."""
+        before = self.timelines[stay.member].stay_at(stay.since_ns - 1)
+        if before is None or before.leader != stay.member or before.handover or before.left is None:
+            return False
+        return before.left.says is Says.HIGHER_TERM and stay.since_ns - before.left.at_ns < DELAY_NS
 
 
 class FaultTimes:

@@ -66,6 +66,8 @@ class Run:
     edits: list[LineEntry] = field(default_factory=list)
     version: str = ""
     term: int = 0
+    shows_raft: bool = False
+    """Its lines include the level of elections and new connections, so that their absence means something."""
     states: list[tuple[int, LineEntry, int, str]] = field(default_factory=list)
     """When the member got which term and leader, and the line. They are 0 and "" if there is none, or if unknown."""
 
@@ -128,6 +130,20 @@ class Timeline:
         index = bisect_right(self.runs, at_ns, key=lambda run: run.since_ns)
         return self.runs[index - 1] if index else None
 
+    def watches(self, since_ns: int, until_ns: int) -> bool:
+        """Return whether one process would have logged an election or a new connection in all of that time."""
+        run = self.run_at(since_ns)
+        return run is not None and run.shows_raft and run.last_ns >= max(since_ns, until_ns)
+
+    def campaigns(self, since_ns: int, until_ns: int) -> list[LineEntry]:
+        """Return the lines of that time which show that the member has no leader."""
+        return [
+            entry
+            for entry in self.log.between(since_ns, until_ns)
+            if entry.says in {Says.PRE_CANDIDATE, Says.CANDIDATE}
+            or entry.line.msg == "serving /health false; no leader"
+        ]
+
     def has_joined(self, at_ns: int) -> bool:
         """Return whether the member is past its very first start, in which members wait for each other."""
         start = self.runs[0].raft_start
@@ -149,6 +165,7 @@ def read_timeline(log: MemberLog) -> Timeline:
             run = Run(entries[0], entries[0].at_ns if is_start else first_ns, is_start, entries[-1])
             written_ns = last_ns if following is None else log.last_written_ns(following[0].at_ns)
             run.last_ns = max(run.last.at_ns, written_ns)
+            run.shows_raft = any(entry.line.level == "info" for entry in entries)
             _read_process(timeline, run, entries)
             _read_members(run, entries)
             timeline.runs.append(run)
@@ -172,14 +189,11 @@ def _failed_probes(entries: Sequence[LineEntry]) -> Iterator[LineEntry]:
 
 def _processes(entries: list[LineEntry]) -> list[list[LineEntry]]:
     processes: list[list[LineEntry]] = []
-    has_run = False
     for entry in entries:
         if entry.line.msg.startswith("server has ") and entry.says is Says.OTHER:
             continue  # the next process writes this before its start line
-        if not processes or entry.says is Says.START or (entry.says is Says.RAFT_START and has_run):
+        if not processes or entry.says is Says.START:
             processes.append([])
-            has_run = False
-        has_run = has_run or entry.says in {Says.RAFT_START, Says.ELECTED, Says.LOST, Says.SHUTDOWN}
         processes[-1].append(entry)
     return processes
 

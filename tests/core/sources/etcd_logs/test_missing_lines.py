@@ -1,0 +1,140 @@
+"""Real logs from which lines are missing. The answer may become vaguer, but never false.
+
+The truth is what was done to the cluster. If a time was not noted, it is that of the whole logs, which
+`test_analysis.py` compares with the notes.
+"""
+
+import random
+import re
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from typing import Final
+
+import pytest
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage, LogHistory
+from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER
+from tests.core.sources.etcd_logs.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
+
+Files = Mapping[str, Sequence[bytes]]
+
+_TIME: Final = re.compile(rb'"ts":"([^"]*)')
+_VAGUER: Final = {
+    "unreachable": {"stopped", "frozen", "partitioned", "broken_link"},
+    "removed_member": {"membership_change"},
+}
+"""The causes that say less than these true ones."""
+_ALIKE: Final = {"partitioned", "broken_link"}
+"""One of these may be given as the probable cause of the other."""
+_EFFECTS: Final = {"leader_change", "no_quorum_logged"}
+"""These repeat what a line says, and name no cause."""
+
+
+def _ends_cut(files: Files, chance: random.Random) -> Files:
+    cut = {}
+    for name, lines in files.items():
+        first = chance.choice([0, chance.randrange(len(lines))])
+        cut[name] = lines[first : chance.choice([None, chance.randint(first + 1, len(lines))])]
+    return cut
+
+
+def _rotated_away(files: Files, chance: random.Random) -> Files:
+    cut = dict(files)
+    for name in chance.sample(sorted(files), chance.randint(1, len(files))):
+        first, last = sorted(chance.choices(range(len(files[name])), k=2))
+        cut |= {f"{name}.2": files[name][:first], name: files[name][last:]}
+    return cut
+
+
+def _middle_cut(files: Files, chance: random.Random) -> Files:
+    cut = _rotated_away(files, chance)
+    return {name: [*cut.get(f"{name}.2", ()), *cut[name]] for name in files}
+
+
+def _level_dropped(files: Files, chance: random.Random) -> Files:
+    level = chance.choice([b'"level":"info"', b'"level":"warn"'])
+    chosen = chance.sample(sorted(files), chance.randint(1, len(files)))
+    return {**files, **{name: [line for line in files[name] if level not in line] for name in chosen}}
+
+
+def _merged(files: Files, _chance: random.Random) -> Files:
+    timed = [(found[1], line) for lines in files.values() for line in lines if (found := _TIME.search(line))]
+    return {"all.log": [line for _time, line in sorted(timed, key=lambda pair: pair[0])]}
+
+
+DAMAGES: Final[Mapping[str, Callable[[Files, random.Random], Files]]] = {
+    "ends": _ends_cut,
+    "rotated": _rotated_away,
+    "middle": _middle_cut,
+    "level": _level_dropped,
+    "merged": lambda files, chance: _merged(chance.choice([files, _ends_cut(files, chance)]), chance),
+}
+
+
+def damaged(case: str, damage: str, seed: int) -> Files:
+    """Return the logs of all members or of some, with that damage."""
+    chance, files = random.Random(f"{case} {damage} {seed}"), real_lines(case)
+    names = chance.sample(sorted(files), chance.choice([len(files), chance.randint(1, len(files))]))
+    return DAMAGES[damage]({name: files[name] for name in names}, chance)
+
+
+def false_claims(case: str, history: LogHistory) -> Iterator[tuple[str, object]]:
+    """Yield what is wrong, and the claim."""
+    whole = whole_history(case)
+    true_names = {member.member_id: member.name for member in whole.members}
+    names = {member.name: true_names.get(member.member_id, member.name) for member in history.members}
+    end_ns = max((member.covered[-1][1] for member in history.members if member.covered), default=0)
+    leaders = {(step.term, step.leader) for step in whole.steps}
+    for step in history.steps:
+        if step.leader and (step.term, names[step.leader]) not in leaders:
+            yield "wrong leader", step
+    for fault in history.faults:
+        if fault.cause not in _EFFECTS and (wrong := _judge_fault(whole, fault, names, end_ns)):
+            yield wrong, fault
+    # Without an election in the logs, a wrong clock cannot be corrected.
+    if not any(abs(member.offset_ns) > NS // 10 for member in whole.members):
+        for outage in history.outages:
+            if outage.is_proved and not outage.is_refused and (wrong := _judge_outage(case, outage, end_ns)):
+                yield wrong, outage
+
+
+def _judge_fault(whole: LogHistory, fault: LoggedFault, names: Mapping[str, str], end_ns: int) -> str:
+    causes = {fault.cause, *_VAGUER.get(fault.cause, ())}
+    if fault.is_probable and fault.cause in _ALIKE:
+        causes |= _ALIKE
+    if fault.is_probable and fault.cause in {"stopped", "unreachable"}:
+        causes.add("membership_change")  # a member that is being replaced or added does not run
+    members = {names[name] for name in fault.members}
+    same = [true for true in whole.faults if true.cause in causes and members <= set(true.members or members)]
+    if not same:
+        return "wrong member or cause"
+    # Peers report a probe up to 12 s late, and a member that is back needs a moment to connect.
+    slack_ns = 12 * NS if fault.is_probable or fault.cause == "unreachable" else 3 * NS
+    same = [
+        true
+        for true in same
+        if (not true.is_begin_seen or true.since_ns - slack_ns <= fault.since_ns)
+        and (fault.until_ns or end_ns) <= (true.until_ns or NEVER) + slack_ns
+    ]
+    if not same:
+        return "too long" if fault.until_ns else "not resolved"
+    return "" if fault.variant in {"", *(true.variant for true in same)} else "wrong kind of stop"
+
+
+def _judge_outage(case: str, outage: LoggedOutage, end_ns: int) -> str:
+    outages = (true for true in whole_history(case).outages if not true.is_refused)
+    for true, (began, _ended) in zip(outages, TRUTHS[case].outages, strict=True):
+        is_part = true.began_ns[1] <= outage.began_ns[1] <= (true.ended_ns or (0, NEVER))[1]
+        if is_part or contains(outage.began_ns, began):
+            lasted_ns = outage.ended_ns[0] if outage.ended_ns else end_ns
+            return "outage too long" if true.ended_ns and lasted_ns > true.ended_ns[1] + NS else ""
+    return "invented outage"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("damage", DAMAGES)
+@pytest.mark.parametrize("case", TRUTHS)
+def test_missing_lines_prove_nothing_false(case: str, damage: str) -> None:
+    for seed in range(4):
+        for history in histories_of(damaged(case, damage, seed)):
+            assert not list(false_claims(case, history)), seed
