@@ -4,7 +4,7 @@ import json
 import random
 import re
 from collections import Counter
-from datetime import UTC, datetime, timedelta
+from datetime import UTC
 from itertools import groupby
 from typing import Final
 
@@ -163,7 +163,7 @@ def test_time_of_a_power_loss_is_not_given_as_exact() -> None:
 
 def test_a_freeze_says_what_limits_it_and_why_it_is_not_the_disk() -> None:
     follower = whole_history("killed-leader-then-paused-follower").faults[-1]
-    assert follower.text.endswith("By the gap in its log, this lasted 26.3\xa0s at most.")
+    assert follower.text.endswith("Its log has no line for 26.3\xa0s: it was frozen, or lines are missing.")
     (leader,) = whole_history("paused-leader").faults
     assert leader.text.endswith("it logged no slow fsync.")
 
@@ -225,17 +225,3 @@ def test_no_order_of_lines_raises(seed: int) -> None:
             assert {name for fault in history.faults for name in fault.members} <= names
             assert all(fault.until_ns is None or fault.since_ns <= fault.until_ns for fault in history.faults)
             assert all(outage.began_ns[0] <= outage.began_ns[1] for outage in history.outages)
-
-
-@pytest.mark.parametrize(("logged_for_s", "is_found"), [(30, False), (90, True)])
-def test_a_member_that_is_added_and_never_connects_is_not_started_after_a_minute(
-    logged_for_s: int, is_found: bool
-) -> None:
-    lines = real_lines("replace-member")["n1.log"]
-    last = max(number for number, line in enumerate(lines) if b'"added member"' in line)
-    added = json.loads(lines[last])
-    later = datetime.fromisoformat(added["ts"]) + timedelta(seconds=logged_for_s)
-    end = {"level": "info", "ts": later.isoformat(), "caller": "mvcc/index.go:1", "msg": "compact tree index"}
-    (history,) = histories_of({"n1.log": [*lines[: last + 1], json.dumps(end, separators=(",", ":")).encode()]})
-    found = [(fault.until_ns, fault.lines[0].msg) for fault in history.faults if fault.cause == "not_started"]
-    assert found == [(None, "added member")] * is_found

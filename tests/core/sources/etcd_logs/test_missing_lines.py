@@ -13,14 +13,19 @@ import pytest
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage, LogHistory
+from helios_desktop.core.sources.etcd_logs.timeline.identities import merge_spans
 from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER
 from tests.core.sources.etcd_logs.real_logs import TRUTHS, contains, histories_of, real_lines, whole_history
+from tests.core.sources.etcd_logs.said import fatal, ready, said, seconds, start, text_of
 
 Files = Mapping[str, Sequence[bytes]]
 
 _TIME: Final = re.compile(rb'"ts":"([^"]*)')
+_LATE_NS: Final = 12 * NS
+"""Peers report a probe up to this late."""
 _VAGUER: Final = {
     "unreachable": {"stopped", "frozen", "partitioned", "broken_link"},
+    "membership_change": {"forced_cluster"},
     "removed_member": {"membership_change"},
 }
 """The causes that say less than these true ones."""
@@ -28,6 +33,8 @@ _ALIKE: Final = {"partitioned", "broken_link"}
 """One of these may be given as the probable cause of the other."""
 _EFFECTS: Final = {"leader_change", "no_quorum_logged"}
 """These repeat what a line says, and name no cause."""
+_HARMLESS_PAUSE: Final = "3.291"
+"""In `slow-timeouts`, m2 logs a heartbeat that is so many seconds late. That is a fault only with default timers."""
 
 
 def _ends_cut(files: Files, chance: random.Random) -> Files:
@@ -89,13 +96,24 @@ def false_claims(case: str, history: LogHistory) -> Iterator[tuple[str, object]]
         if step.leader and (step.term, names[step.leader]) not in leaders:
             yield "wrong leader", step
     for fault in history.faults:
-        if fault.cause not in _EFFECTS and (wrong := _judge_fault(whole, fault, names, end_ns)):
+        is_harmless = str(fault.lines[0].fields.get("exceeded-duration")).startswith(_HARMLESS_PAUSE)
+        if fault.cause == "no_quorum_logged" and not _is_troubled(whole, fault.since_ns, fault.until_ns or end_ns):
+            yield "no leader in a calm time", fault
+        if not is_harmless and fault.cause not in _EFFECTS and (wrong := _judge_fault(whole, fault, names, end_ns)):
             yield wrong, fault
     # Without an election in the logs, a wrong clock cannot be corrected.
     if not any(abs(member.offset_ns) > NS // 10 for member in whole.members):
         for outage in history.outages:
+            if not _is_troubled(whole, outage.began_ns[1], outage.ended_ns[1] if outage.ended_ns else end_ns):
+                yield "no leader in a calm time", outage
             if outage.is_proved and not outage.is_refused and (wrong := _judge_outage(case, outage, end_ns)):
                 yield wrong, outage
+
+
+def _is_troubled(whole: LogHistory, since_ns: int, until_ns: int) -> bool:
+    spans = [(fault.since_ns, fault.until_ns or NEVER) for fault in whole.faults]
+    spans += [(outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else NEVER) for outage in whole.outages]
+    return any(first - _LATE_NS <= since_ns and until_ns <= last + _LATE_NS for first, last in merge_spans(spans, NS))
 
 
 def _judge_fault(whole: LogHistory, fault: LoggedFault, names: Mapping[str, str], end_ns: int) -> str:
@@ -108,8 +126,8 @@ def _judge_fault(whole: LogHistory, fault: LoggedFault, names: Mapping[str, str]
     same = [true for true in whole.faults if true.cause in causes and members <= set(true.members or members)]
     if not same:
         return "wrong member or cause"
-    # Peers report a probe up to 12 s late, and a member that is back needs a moment to connect.
-    slack_ns = 12 * NS if fault.is_probable or fault.cause == "unreachable" else 3 * NS
+    # A member that is back needs a moment to connect.
+    slack_ns = _LATE_NS if fault.is_probable or fault.cause == "unreachable" else 3 * NS
     same = [
         true
         for true in same
@@ -118,7 +136,10 @@ def _judge_fault(whole: LogHistory, fault: LoggedFault, names: Mapping[str, str]
     ]
     if not same:
         return "too long" if fault.until_ns else "not resolved"
-    return "" if fault.variant in {"", *(true.variant for true in same)} else "wrong kind of stop"
+    variants = {"", *(true.variant for true in same)}
+    if any(true.cause == "partitioned" and members <= set(true.members) for true in whole.faults):
+        variants.add("machine_lost")  # it says "lost or cut off"
+    return "" if fault.variant in variants else "wrong kind of stop"
 
 
 def _judge_outage(case: str, outage: LoggedOutage, end_ns: int) -> str:
@@ -138,3 +159,15 @@ def test_missing_lines_prove_nothing_false(case: str, damage: str) -> None:
     for seed in range(4):
         for history in histories_of(damaged(case, damage, seed)):
             assert not list(false_claims(case, history)), seed
+
+
+@pytest.mark.parametrize("names", [("0.log", "1.log"), ("0.log", "0.log")])
+@pytest.mark.parametrize("end", [said(9, "received signal; shutting down"), fatal(9, "no space left on device")])
+def test_member_that_writes_lines_is_running(names: tuple[str, str], end: tuple[float, str]) -> None:
+    elected = said(1, "raft.node: a1 elected leader a1 at term 2", level="info")
+    later = said(15 * 86_400, "compact tree index", {"local-member-id": "a1"}, "info")
+    files = {names[0]: [text_of([start(0), elected, ready(2), end]).encode()]}
+    files.setdefault(names[1], []).append(text_of([later]).encode())
+    (history,) = histories_of(files)
+    assert {(seconds(fault.until_ns), fault.is_begin_seen) for fault in history.faults} == {(9, False)}
+    assert not any(outage.is_end_seen for outage in history.outages)

@@ -5,7 +5,7 @@ from helios_desktop.core.cluster.rules.rule import Rule, Scope, Step
 RULE = Rule(
     name="failed_handshakes",
     condition=lambda _facts: (),
-    reads="the log of the member, from files",
+    reads="only recordings that version 0.2.0 made of logs",
     scope=Scope.CONDITION,
     rank=66,
     label="Handshakes fail",

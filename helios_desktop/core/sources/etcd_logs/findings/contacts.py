@@ -314,7 +314,9 @@ def _unanswered(
 
 def _has_leader(timeline: Timeline, at_ns: int) -> bool:
     """Return whether the member did not campaign around that time, although its log would show that."""
-    return timeline.watches(at_ns, at_ns + 4 * NS) and not timeline.campaigns(at_ns - 4 * NS, at_ns + 4 * NS)
+    stay = timeline.stay_at(at_ns)
+    since_ns = max(at_ns - PROBE_NS, stay.since_ns + 1 if stay else 0)
+    return timeline.watches(at_ns, at_ns + 4 * NS) and not timeline.campaigns(since_ns, at_ns + 4 * NS)
 
 
 def _joined_links(faults: list[LoggedFault]) -> Iterator[LoggedFault]:

@@ -53,7 +53,8 @@ def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) 
     new = old.following
     end_ns = NEVER if new is None else new.since_ns
     last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
-    losses, blocking = _losses(past, stops, old, last_ns, end_ns), past.blocking(old.leader, last_ns)
+    losses = _losses(past, stops, old, last_ns, end_ns)
+    blocking = past.blocking(old.leader, min(losses[-1][1], last_ns) if losses else last_ns)
     causes = [*_own_account(past, old, end_ns), *([stop.ended] if stop else []), *losses[blocking - 1 : blocking]]
     is_elected = new is not None and _is_won(old, new) and (blocking == 1 or _has_voters(past, new))
     if not causes and not (losses and (is_elected or any(stay.left for stay in old.last_stays))):

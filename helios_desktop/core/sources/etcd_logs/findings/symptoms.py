@@ -34,7 +34,7 @@ Lines = Sequence[LogLine]
 _MINUTE_NS: Final = 60 * NS
 _PAUSE_NS: Final = 10 * NS
 """What is logged all the time while it lasts is over after such a pause."""
-SLOW_APPLY: Final = "apply request took too long"
+_SLOW_APPLY: Final = "apply request took too long"
 _HUNG_NS: Final = 5 * NS
 _LARGE_READ_BYTES: Final = 10_000_000
 _LARGE_READS_BYTES: Final = 250_000_000
@@ -79,7 +79,7 @@ class MemberLines:
         return LoggedFault(
             cause,
             (self.name,),
-            min(map(start_of_ns, lines)),
+            min(map(_start_of_ns, lines)),
             last_ns if self.end_ns - last_ns >= pause_ns else None,
             text,
             tuple(shown.values()),
@@ -103,24 +103,24 @@ def find_signs(members: Sequence[MemberLines], names: Mapping[str, str]) -> list
     return found + [fault for fault in expired if not known.overlap(fault.members[0], fault.since_ns, fault.until_ns)]
 
 
-def time_taken_ns(line: LogLine) -> int:
+def _time_taken_ns(line: LogLine) -> int:
     """Return the duration in a line; 0 if it has none."""
     return duration_ns(line.fields.get("took") or line.fields.get("time spent"))
 
 
-def start_of_ns(line: LogLine) -> int:
+def _start_of_ns(line: LogLine) -> int:
     """Return the start of what a line reports."""
-    return min(line.first_ns, line.at_ns - time_taken_ns(line))
+    return min(line.first_ns, line.at_ns - _time_taken_ns(line))
 
 
-def in_bursts(lines: Iterable[LogLine], pause_ns: int) -> list[list[LogLine]]:
+def _in_bursts(lines: Iterable[LogLine], pause_ns: int) -> list[list[LogLine]]:
     """Return the lines in groups, between which there is a longer pause."""
     bursts: list[list[LogLine]] = []
     for merged in lines:
         # In a very long log, one line stands for those of minutes or hours. If they were rare, they were no burst.
         is_sparse = merged.last_ns - merged.first_ns > pause_ns * (merged.count - 1)
         line = replace(merged, count=1, span_ns=None) if is_sparse else merged
-        if not bursts or start_of_ns(line) - bursts[-1][-1].last_ns > pause_ns:
+        if not bursts or _start_of_ns(line) - bursts[-1][-1].last_ns > pause_ns:
             bursts.append([])
         bursts[-1].append(line)
     return bursts
@@ -130,7 +130,7 @@ def _count_per_minute(line: LogLine) -> int:
     return max(1, line.count * _MINUTE_NS // max(_MINUTE_NS, line.last_ns - line.first_ns))
 
 
-def lines_between(lines: Lines, since_ns: int, until_ns: int) -> Lines:
+def _lines_between(lines: Lines, since_ns: int, until_ns: int) -> Lines:
     """Return the lines of that time, with both ends."""
     at = attrgetter("at_ns")
     return lines[bisect_left(lines, since_ns, key=at) : bisect_right(lines, until_ns, key=at)]
@@ -172,12 +172,12 @@ def _start_failures(member: MemberLines) -> Iterator[LoggedFault]:
 
 
 def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[LoggedFault]:
-    for burst in in_bursts(member.saying("slow fdatasync"), 3 * _PAUSE_NS):
-        worst, count = max(burst, key=time_taken_ns), sum(line.count for line in burst)
-        took_ns, began_ns = time_taken_ns(worst), start_of_ns(worst)
+    for burst in _in_bursts(member.saying("slow fdatasync"), 3 * _PAUSE_NS):
+        worst, count = max(burst, key=_time_taken_ns), sum(line.count for line in burst)
+        took_ns, began_ns = _time_taken_ns(worst), _start_of_ns(worst)
         took, value = duration_text(took_ns), took_ns / 1e6
         # A process that is frozen during a sync logs the same, but nothing meanwhile.
-        has_run = bool(lines_between(member.lines, began_ns + NS // 2, worst.at_ns - NS // 2))
+        has_run = bool(_lines_between(member.lines, began_ns + NS // 2, worst.at_ns - NS // 2))
         has_election = bisect_left(elections, began_ns) < bisect_right(elections, worst.at_ns + NS)
         if has_run and took_ns >= _HUNG_NS and count <= 2:
             text = f"{member.name} waits {took} for one write to its disk."
@@ -207,7 +207,7 @@ def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:
             detail = size_text(size) if size else ""
             fault = LoggedFault("defragmentation", (member.name,), line.at_ns, until_ns, text, shown, detail=detail)
             # The line about its end can be missing, and the next one can belong to a later defragmentation.
-            unexplained_ns = (start_of_ns(following) if following else member.end_ns) - line.at_ns
+            unexplained_ns = (_start_of_ns(following) if following else member.end_ns) - line.at_ns
             yield fault if unexplained_ns < _PAUSE_NS else fault.known_until(line.at_ns)
 
 
@@ -218,12 +218,14 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
         return _number(line, "response size")
 
     def total(lines: Lines) -> int:
-        stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != SLOW_APPLY)
-        return max(stats, sum(size(line) for line in lines if line.msg == SLOW_APPLY))
+        stats = sum(size(line) * _count_per_minute(line) for line in lines if line.msg != _SLOW_APPLY)
+        return max(stats, sum(size(line) for line in lines if line.msg == _SLOW_APPLY))
 
-    large = [line for line in member.saying("request stats", SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
-    for burst in in_bursts(large, 3 * _PAUSE_NS):
-        if all(total(lines_between(burst, line.at_ns, line.at_ns + _MINUTE_NS)) < _LARGE_READS_BYTES for line in burst):
+    large = [line for line in member.saying("request stats", _SLOW_APPLY) if size(line) >= _LARGE_READ_BYTES]
+    for burst in _in_bursts(large, 3 * _PAUSE_NS):
+        if all(
+            total(_lines_between(burst, line.at_ns, line.at_ns + _MINUTE_NS)) < _LARGE_READS_BYTES for line in burst
+        ):
             continue
         worst = max(burst, key=lambda line: ("remote" in line.fields, size(line)))
         client, key = str(worst.fields.get("remote", "")).rpartition(":")[0], worst.fields.get("key")
@@ -237,12 +239,12 @@ def _large_reads(member: MemberLines) -> Iterator[LoggedFault]:
 
 def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
     failed = [line for line in member.lines if "too many open files" in f"{line.msg} {line.fields.get('error')}"]
-    for burst in in_bursts(failed, _MINUTE_NS):
+    for burst in _in_bursts(failed, _MINUTE_NS):
         text = f"{member.name} cannot open files or accept connections: it has reached its limit of open files."
         yield member.fault("open_files", burst, text, detail="limit reached")
     counts = member.saying("80% of file descriptors")
     full = [line for line in counts if _number(line, "used") >= _number(line, "limit") - _RESERVED_FILES]
-    for burst in in_bursts(full, _FILES_PERIOD_NS):
+    for burst in _in_bursts(full, _FILES_PERIOD_NS):
         used, limit = (count_text(_number(burst[0], field)) for field in ("used", "limit"))
         text = f"{member.name} has {used} of {limit} files open, and accepts no more clients."
         yield member.fault("open_files", burst, text, pause_ns=_FILES_PERIOD_NS, detail="new clients have to wait")
@@ -250,7 +252,7 @@ def _open_files(member: MemberLines) -> Iterator[LoggedFault]:
 
 def _rejected_clients(member: MemberLines) -> Iterator[LoggedFault]:
     lines = [line for line in member.saying("rejected connection") if _EXPIRED.search(str(line.fields.get("error")))]
-    for burst in in_bursts(lines, _RETRY_NS):
+    for burst in _in_bursts(lines, _RETRY_NS):
         detail = members_text(sorted({str(line.fields.get("remote-addr")).rpartition(":")[0] for line in burst}))
         text = f"{member.name} rejects connections from {detail}, because their certificate has expired."
         yield member.fault("rejected_clients", burst, text, pause_ns=_RETRY_NS, detail=detail)
@@ -267,7 +269,7 @@ def _expired_certificates(members: Sequence[MemberLines], names: Mapping[str, st
         peer_lines = MemberLines(
             name, sorted(lines, key=lambda line: line.at_ns), max(member.end_ns for member in members)
         )
-        for burst in in_bursts(peer_lines.lines, _MINUTE_NS):
+        for burst in _in_bursts(peer_lines.lines, _MINUTE_NS):
             yield peer_lines.fault(
                 "certificate", burst, f"The peer certificate of {name} has expired.", detail="expired"
             )

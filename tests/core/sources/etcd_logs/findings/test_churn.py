@@ -55,5 +55,5 @@ def test_other_restarts_are_only_stops(runs: list[tuple[int, bool, int]]) -> Non
     assert _causes(*runs) == ["stopped"] * len(runs)
 
 
-def test_members_that_crash_twice_in_turn_are_in_a_crash_loop() -> None:
-    assert [fault.cause for fault in whole_history("crashes-in-turn").faults].count("crash_loop") == 3
+def test_members_that_crash_twice_in_turn_have_only_their_stops() -> None:
+    assert [fault.cause for fault in whole_history("crashes-in-turn").faults] == ["stopped"] * 6

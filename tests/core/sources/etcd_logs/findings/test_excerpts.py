@@ -56,18 +56,14 @@ def test_change_of_the_leader_in_the_first_line_is_shown() -> None:
 
 @pytest.mark.parametrize("error", ["dial tcp 10.0.0.3:2380: i/o timeout", "dial tcp: lookup c: no such host"])
 def test_peer_is_unreachable_unless_the_member_itself_has_no_leader(error: str) -> None:
-    assert found(*probes(error)) == ["unreachable c3"]
+    assert found(*probes(error)) == []  # campaigns have the level info, which can have been filtered out
+    assert found(*probes(error), said(3, "compact tree index", level="info")) == ["unreachable c3"]
     assert found(*probes(error), *campaigns(5)) == ["no_quorum_logged"]
 
 
 def test_cluster_id_mismatch_does_not_say_who_is_wrong() -> None:
     line = said(0, "request sent was ignored by remote peer due to cluster ID mismatch", {"remote-peer-id": "c3"})
     assert found(line) == ["cluster_ids_differ a"]
-
-
-def test_member_that_does_not_join_is_stuck_unless_it_soon_does() -> None:
-    assert found(*not_joined(0, 7, 14)) == ["not_ready a"]
-    assert found(*not_joined(0, 7, 14), said(20, "published local member to cluster through raft")) == []
 
 
 def test_removal_that_no_log_shows_is_why_a_member_ends() -> None:

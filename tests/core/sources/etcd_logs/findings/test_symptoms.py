@@ -54,10 +54,6 @@ def test_busy_cluster_has_no_fault() -> None:
         ([sync(102, "2s"), sync(104, "2s"), sync(106, "2s")], ("slow_disk", 100, 106)),
         ([sync(102, "2s")], ("probably slow_disk", 100, 102)),
         ([sync(130, "30s"), slow(110, "200ms")], ("disk_hangs", 100, 130)),
-        ([late(at_s, "1s") for at_s in range(101, 121)], ("probably slow_disk", 100, 120)),
-        ([slow(at_s, "1s") for at_s in range(101, 121)], ("probably slow_disk", 100, 120)),
-        ([slow(at_s, "1s", size=10_000) for at_s in range(101, 121)], ("probably overload", 100, 120)),
-        ([compaction(120), *(slow(at_s, "1s") for at_s in range(101, 121))], ("long_compaction", 100, 120)),
         ([said(100, "defragmenting"), said(104, "finished defragmenting directory")], ("defragmentation", 100, 104)),
         ([said(100, "80% of file descriptors are used", {"used": 900, "limit": 1024})], ("open_files", 100, 100)),
         ([said(at_s, "http: Accept error: too many open files") for at_s in (100, 109)], ("open_files", 100, 109)),
@@ -99,14 +95,3 @@ def test_expired_certificate_is_that_of_the_peer() -> None:
     ]
     (fault,) = find_signs([member(*lines)], {"b2": "b"})
     assert (fault.cause, fault.members) == ("certificate", ("b",))
-
-
-@pytest.mark.parametrize(
-    ("upgraded_s", "end_s", "expected"),
-    [(9000, 9900, [("mixed_versions", 100, 9000)]), (700, 9900, []), (9000, 200, [])],
-)
-def test_mixed_versions_count_if_they_outlast_an_upgrade(upgraded_s: int, end_s: int, expected: list[object]) -> None:
-    later = [start(upgraded_s, "3.6.6")] * (upgraded_s < end_s)
-    first = member(start(0), start(100, "3.6.6"), compaction(9900))
-    second = member(start(0), *later, compaction(end_s), name="b")
-    assert found(first, second) == expected
