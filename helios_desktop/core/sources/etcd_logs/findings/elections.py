@@ -54,7 +54,7 @@ def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) 
     end_ns = NEVER if new is None else new.since_ns
     last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
     losses = _losses(past, stops, old, last_ns, end_ns)
-    blocking = past.blocking(old.leader, min(losses[-1][1], last_ns) if losses else last_ns)
+    blocking = max(past.blocking(old.leader, min(span[1], last_ns)) for span in [*losses[-1:], (last_ns, last_ns)])
     causes = [*_own_account(past, old, end_ns), *([stop.ended] if stop else []), *losses[blocking - 1 : blocking]]
     is_elected = new is not None and _is_won(old, new) and (blocking == 1 or _has_voters(past, new))
     if not causes and not (losses and (is_elected or any(stay.left for stay in old.last_stays))):
@@ -97,7 +97,7 @@ def _without_leader_until(past: ClusterPast, stops: Stops, old: Reign, since_ns:
     """Return until when each voter kept campaigning or was down, the latest first, and `end_ns` at most."""
     times = []
     for member in past.config(old.leader, since_ns).voters | {old.leader}:
-        timeline, pause_ns = past.timelines.get(member), 4 * past.timers(member).longest_ns + NS
+        timeline, pause_ns = past.timelines.get(member), 2 * past.timers(member).longest_ns + 2 * NS
         campaigns = timeline.campaigns(since_ns, end_ns) if timeline else []
         spans = [(since_ns, since_ns), *((entry.line.first_ns, entry.line.last_ns) for entry in campaigns)]
         at_ns = since_ns
