@@ -1,122 +1,178 @@
-"""Takes etcd's output out of what journald, syslog, a container runtime or k0s has put around it. Pure."""
+"""Takes off what journald, a container runtime or a log service has put around a line, and finds its writer. Pure."""
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
+from contextlib import suppress
 from datetime import UTC, datetime
-from typing import Final
+from functools import lru_cache
+from typing import Any, Final, NamedTuple
 
 import msgspec
 
-MAX_LINE: Final = 256 * 1024
-"""A longer line is cut off."""
-JSON_START: Final = '{"level":'
-_MAX_SPLIT_LINES: Final = 64
+from helios_desktop.core.sources.etcd_logs.parse.exports import MAX_LINE, csv_row, records
 
-Unwrapped = tuple[str, str, str, str]
-"""The host, the program and the time, each "" if the envelope does not have it; and the text."""
+JSON_START: Final = '{"level":'
+CRASH: Final = r"panic: |fatal error: |unexpected fault address |SIG[A-Z]{3,4}: "
+_BARE: Final = tuple(f'{JSON_START}"{level}","ts"' for level in ("warn", "info", "debug", "error", "fatal", "panic"))
+_MAX_SPLIT_LINES: Final = 64
+_MAX_DEPTH: Final = 5
 
 _CLOCK: Final = r"\d\d:\d\d:\d\d(?:[.,]\d{1,9})?"
-_ENVELOPE: Final = re.compile(
-    # kubectl logs --prefix; docker compose, talosctl and grep
-    r'(?:\[pod/([\w.-]{1,253})/[\w.-]{1,63}\] |([\w.-]{1,253}+)(?: +\| |: ?(?=\{"level")))?'
-    # ISO 8601, and journalctl's short, short-full and short-unix
-    rf"(?:(\d{{4}}-\d\d-\d\dT{_CLOCK}(?:Z|[+-]\d\d:?\d\d)|\S{{2,8}} +\d\d? {_CLOCK}"
-    rf"|\w{{3}} \d{{4}}-\d\d-\d\d {_CLOCK} \S{{1,6}}|\d{{10}}\.\d{{6}}) "
-    # the container runtime, or syslog
-    r"(?:std(?:out|err) ([FP]) ?|(?!fatal error)([\w.-]{1,253}) ([^\s:\[]{1,64})(?:\[\d+\])?: )?)?"
+_ISO: Final = rf"\d{{4}}-\d\d-\d\dT{_CLOCK}(?:Z|[+-]\d\d:?\d\d)"
+_TIME: Final = rf"{_ISO}|\S{{2,8}}+ +\d\d? {_CLOCK}|\w{{3}} [\d-]{{10}} {_CLOCK} \S{{1,6}}|\d{{10}}\.\d+|\[ *[\d.]+\]"
+_NAME: Final = r"[\w.-]{1,253}+"
+_STRING: Final = r'(?P<string>"(?:[^"\\]++|\\.)*+")'
+_ETCD: Final = rf'\{{"level":|raft\d{{4}}/|\d{{4}}-\d\d-\d\d {_CLOCK} [A-Z] \| |{_ISO}\t[a-z]+\t[\w@.-]+[\t/]|{CRASH}'
+_ENVELOPES: Final = {
+    "CRI": rf"(?P<stamp>{_ISO}) (?P<cri>std)(?:out|err) (?:F|(?P<partial>P)) ?",
+    "syslog, journalctl": rf"(?:<\d+>)?(?P<stamp>{_TIME}) (?!fatal error)(?P<host>{_NAME}) (?:[a-z\d]+\.[a-z]+ )?"
+    r"(?P<program>[^\s:\[]{1,128}+)(?:\[\d+\])?: ",
+    "RFC 5424": rf"<\d+>1 (?P<stamp>\S+) (?P<host>{_NAME}) (?P<program>\S{{1,64}}) \S+ \S+ (?:-|(?:\[[^\]]*+\])+) +",
+    "kubectl --prefix": rf"\[pod/(?P<pod>{_NAME})/(?P<container>{_NAME})\] ",
+    "logcli": rf'(?P<stamp>{_ISO}) \{{(?=\w+=|\}})(?=(?:[^}}]*?\bpod="(?P<pod>{_NAME}))?)'
+    rf'(?=(?:[^}}]*?\bcontainer="(?P<container>{_NAME}))?)'
+    rf'(?=(?:[^}}]*?\b(?:host|hostname|instance)="(?P<host>{_NAME}))?)[^}}]*+\}} +',
+    "--timestamps": rf"(?P<stamp>{_ISO}) ",
+    "Docker Compose and Swarm": r"(?P<host>(?P<container>[A-Za-z][\w.@-]{0,252}+)) ++\| ",
+    "k0s": rf'time="[^"]{{0,40}}" level=\w+ msg={_STRING} component=etcd\b',
+    "old minikube": r"\* (?!==> )",
+    # From here on, a sentence that quotes etcd can look the same, so these are not tried on a program's own text.
+    "stern": rf"(?:(?P<scope>{_NAME}) )?(?=\w+-)(?P<pod>{_NAME}) (?P<container>etcd) (?={_ETCD}|{_ISO})",
+    "other JSON": rf'(?P<columns>)\s*+[{{"].{{0,2000}}?" ?: ?(?="\{{\\"level\\":){_STRING}',
+    "other CSV": r'(?P<columns>(?:[^{]{0,250}[,;\t])?)"(?P<cell>\{""level"":(?:[^"]++|"")*+)"',
+    "other columns": rf"""(?P<columns>(?:[^"'{{:]|:(?! [A-Za-z])){{0,250}}?[\s,;:=|\]] ?)(?={_ETCD})""",
+}
+"""What can be before a line, also several times. The line follows, or is quoted in the group `string` or `cell`."""
+_ROWS: Final = [re.compile(pattern) for pattern in _ENVELOPES.values()]
+_OUTER, _INNER = (
+    re.compile(f"(?!{_ETCD})(?:" + "|".join(re.sub(r"\?P<\w+>", "?:", row.pattern) + "()" for row in rows) + ")")
+    for rows in (_ROWS, _ROWS[: list(_ENVELOPES).index("stern")])
 )
-_K0S: Final = re.compile(r'time="[^"]{0,40}" level=\w+ msg=("(?:[^"\\]++|\\.)*+") component=etcd\b')
-_QUOTED: Final = re.compile(r'"\{\\"level\\":(?:[^"\\]++|\\.)*+"')
-"""One of etcd's lines as a string of JSON, in whichever field a log collector has put it."""
+"""The number of the group that matches is that of the row. This is faster than trying each row."""
+_HEADING: Final = re.compile(
+    # kubectl cluster-info dump; minikube logs; tail, a script or a shell's prompt; the first row of CSV
+    rf"(?:==== START logs for container |(?:\* )?==> (?=\S+ \[))(?P<container>{_NAME}) (?:of pod \S+/(?P<pod>{_NAME}))?"
+    r"|(?:\* )?==> |(?:={3,}+|-{3,}+|#++) \w|(?:[\w\[-]++@[^$#]{1,99}+#|(?:[\w\[-]++@[^$]{1,99}+)?\$) \w"
+    r'|(?=[\w"@. /()-]*+(?P<comma>[,;\t])[\w"@. /(),;\t-]*+$)'
+    r'(?i:(?:.*[,;\t"@.])?(?:(?:log)?message|line|log(?:entry)?|_raw|textpayload|content|body|msg)(?:[,;\t"]|$))'
+)
+_COLUMN_NAME: Final = re.compile(
+    r"(?i)(?<![\w.-])(?!(?:info|warn|warning|error|fatal|debug|stdout|stderr|[ap]m|(?-i:[A-Z][a-z]{2}|[A-Z]\d{4}))\b)"
+    r"(?:[a-z][\w.-]*|\d+(?:\.\d+){3})"
+)
 _SYSLOG_TIME: Final = re.compile(rf"(?:(\S+) +(\d\d?)|\w{{3}} \d{{4}}-(\d\d)-(\d\d)) ({_CLOCK})")
 _MONTHS: Final = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 _DAY_S: Final = 86_400
 _ANY_YEAR: Final = 2001
 
 
-class _Record(msgspec.Struct, gc=False):
-    """A line of Docker's json-file, or of `journalctl -o json`."""
+class Origin(NamedTuple):
+    """Who wrote a line, as far as its envelopes show that.
 
-    log: str | None = None
-    time: str = ""
-    message: str | None = msgspec.field(name="MESSAGE", default=None)
-    host: str = msgspec.field(name="_HOSTNAME", default="")
-    program: str = msgspec.field(name="SYSLOG_IDENTIFIER", default="")
-    time_us: str = msgspec.field(name="__REALTIME_TIMESTAMP", default="")
+    scope:    whatever else separates writers, such as a namespace or a section of the file
+    host:     the pod, or else the machine
+    programs: those that its envelopes name, the outermost first
+    """
+
+    scope: str = ""
+    host: str = ""
+    programs: tuple[str, ...] = ()
+    is_pod: bool = False
 
 
-_decode_record: Final = msgspec.json.Decoder(_Record).decode
+Unwrapped = tuple[Origin, str, str]
+"""The writer, the time of the envelope or "", and the text."""
 
 
-def split_lines(chunks: Iterable[bytes]) -> Iterator[tuple[list[str], bool]]:
-    """Yield the lines in batches, each with whether its lines have an end. Only the last line can lack it."""
-    rest = b""
-    for chunk in chunks:
-        # A power failure and logrotate's copytruncate leave runs of zeros.
-        whole, newline, rest = (rest + chunk.replace(b"\0", b"")).rpartition(b"\n")
-        rest = rest[:MAX_LINE]
-        if newline:
-            yield whole.decode(errors="replace").split("\n"), True
-    if rest:
-        yield [rest.decode(errors="replace")], False
+class _Docker(msgspec.Struct, forbid_unknown_fields=True):
+    """A line of Docker's json-file. Unless `log` ends with a line break, the next one continues it."""
+
+    log: str
+    time: str
+    stream: str = ""
+    attrs: object = None
+
+
+@lru_cache(maxsize=1024)
+def _inside(outer: Origin, **names: str) -> Origin:
+    pod = names.get("pod")
+    container = names.get("container") or pod
+    programs = *outer.programs, *filter(None, [f"container {container}" if container else names.get("program")])
+    scope, is_pod = f"{outer.scope}/{outer.host}/{names.get('scope')}", bool(outer.is_pod or pod or "cri" in names)
+    return Origin(scope, pod or names.get("host", outer.host), programs, is_pod)
 
 
 class Unwrapper:
     """Removes the envelopes of one file, and joins the lines that a container runtime has split."""
 
     def __init__(self) -> None:
-        self.split: dict[str, str] = {}
-        """The beginnings of lines whose end is still to come, by host."""
-        self.is_from_pod = False
+        self.split: dict[Origin, str] = {}
+        """The beginnings of lines whose end is still to come."""
+        self.is_export = False
 
-    def unwrap(self, line: str) -> Unwrapped | None:
-        """Return what a line contains, or None if it is continued in a later one."""
-        if line.startswith("{"):
-            return self._unwrap_record(line)
-        found = _ENVELOPE.match(line)
-        assert found is not None  # noqa: S101 - every part of the pattern is optional
-        pod, prefix, stamp, flag, host, program = found.groups("")
-        if flag or pod:
-            self.is_from_pod = True
-        host, text = host or pod or prefix, line[found.end() :]
-        if flag == "P" or (flag and self.split):
-            return self._joined(host, stamp, text, is_whole=flag == "F")
-        if text.startswith('time="') and (quoted := _K0S.match(text)):
-            text = _unquoted(quoted[1])
-        elif text.lstrip().startswith('"'):
-            text = _collected(text)
-        return host, program, stamp, text
+    def unwrap(self, items: Iterator[Any]) -> Iterator[Unwrapped]:
+        """Yield what is in each of the lines and records of `exports.split`. An unfinished line has no text."""
+        section, header, comma = Origin(), list[str](), ""
+        for item in items:
+            if not isinstance(item, str):
+                yield from self._unpack(section, "", item, 0)
+            elif item.startswith(_BARE):
+                yield section, "", item
+            elif header and len(cells := csv_row(item, items, comma)) == len(header):
+                yield from self._unpack(section, "", dict(zip(header, cells, strict=True)), 0)
+            elif lines := self._open(section, "", item, 0):
+                yield from lines
+            else:
+                if (found := _HEADING.match(item)) and (comma := found["comma"]):
+                    header = csv_row(item.replace("jsonPayload.", ""), iter(()), comma)
+                elif found:
+                    header, section = [], _inside(Origin(), scope=item[:500], **found.groupdict(""))
+                yield section, "", item
 
-    def _unwrap_record(self, line: str) -> Unwrapped | None:
+    def _open(self, origin: Origin, stamp: str, text: str, depth: int) -> list[Unwrapped]:
+        """Return the lines in an envelope; none if the text has no envelope."""
+        if text.startswith(("{", "[{")) and (lines := self._open_json(origin, stamp, text, depth)):
+            return lines
+        # The first two rows are those of large files.
+        if depth or not (found := _ROWS[0].match(text) or _ROWS[1].match(text)):
+            row = (_INNER if origin.programs else _OUTER).match(text)
+            if not (found := row and _ROWS[row.groups().index("")].match(text)):
+                return []
+        names, text = found.groupdict(""), text[found.end() :]
+        stamp, is_whole = names.pop("stamp", stamp), not names.pop("partial", "")
+        if "string" in names:
+            with suppress(ValueError):
+                text = msgspec.json.decode(names.pop("string"), type=str)
+        if "columns" in names:
+            text = names.get("cell", "").replace('""', '"') or text
+            names = {"host": " ".join(_COLUMN_NAME.findall(names["columns"])), "program": "an unknown prefix"}
+        return self._content(_inside(origin, **names), stamp, text, depth, is_whole=is_whole)
+
+    def _open_json(self, origin: Origin, stamp: str, text: str, depth: int) -> list[Unwrapped]:
         try:
-            record = _decode_record(line)
-        except (msgspec.DecodeError, RecursionError):
-            return "", "", "", JSON_START if '{\\"level\\":' in line else line
-        if record.log is not None:
-            return self._joined("", record.time, record.log.rstrip("\n"), is_whole=record.log.endswith("\n"))
-        if record.message is None:
-            return "", "", "", _collected(line)
-        # Written as short-unix, so that what is inside is unwrapped as usual.
-        stamp = f"{record.time_us[:-6]}.{record.time_us[-6:]}"
-        return self.unwrap(f"{stamp} {record.host or '-'} {record.program or '-'}: {record.message}")
+            try:
+                docker = msgspec.json.decode(text, type=_Docker)
+            except msgspec.ValidationError:
+                return self._unpack(origin, stamp, msgspec.json.decode(text), depth)
+        except (ValueError, RecursionError):
+            return [(origin, stamp, JSON_START if '{\\"level\\":' in text else text)]
+        return self._content(origin, docker.time, docker.log.rstrip("\r\n"), depth, is_whole=docker.log[-1:] == "\n")
 
-    def _joined(self, host: str, stamp: str, text: str, *, is_whole: bool) -> Unwrapped | None:
-        text = (self.split.pop(host, "") + text)[:MAX_LINE]
-        if is_whole or len(self.split) >= _MAX_SPLIT_LINES:
-            return host, "", stamp, text
-        self.split[host] = text
-        return None
+    def _unpack(self, origin: Origin, stamp: str, value: object, depth: int) -> list[Unwrapped]:
+        lines, self.is_export = [], True
+        with suppress(RecursionError):
+            for text, time, names in records(value, {}):
+                for line in text.removesuffix("\n").split("\n"):
+                    lines += self._content(_inside(origin, **names), time or stamp, line, depth, is_whole=True)
+        return lines
 
-
-def _unquoted(string: str) -> str:
-    try:
-        return msgspec.json.decode(string, type=str)
-    except msgspec.DecodeError:
-        return JSON_START
-
-
-def _collected(text: str) -> str:
-    return _unquoted(found[0]) if (found := _QUOTED.search(text)) else text
+    def _content(self, origin: Origin, stamp: str, text: str, depth: int, *, is_whole: bool) -> list[Unwrapped]:
+        text = (self.split.pop(origin, "") + text)[:MAX_LINE]
+        if not is_whole and len(self.split) < _MAX_SPLIT_LINES:
+            self.split[origin], text = text, ""
+        if text.startswith(_BARE) or depth > _MAX_DEPTH:
+            return [(origin, stamp, text)]
+        return self._open(origin, stamp, text, depth + 1) or [(origin, stamp, text)]
 
 
 def stamp_s(stamp: str) -> float | None:

@@ -56,7 +56,7 @@ _NOT_READABLE: Final = {
     b"\x28\xb5\x2f\xfd": "It is compressed with zstd. Unpack it first.",
     b"SQLite format 3\0": "It is a recording or another database.",
 }
-_TEXT: Final = bytes(range(32, 127)) + b"\t\r\n\x1b"
+_TEXT: Final = bytes(range(32, 256)) + b"\t\r\n\x1b"
 _CUT: Final = "It is cut off or damaged, and was read up to that point."
 _NEXT_STEP: Final = "Use etcd's own log, such as the output of journalctl -u etcd or of kubectl logs for its pod."
 
@@ -79,11 +79,12 @@ def read_files(paths: Sequence[Path], on_progress: Callable[[int, int], None]) -
     files = reading.files
     if any(file.total for file in files):
         return files
+    file = max(files, key=lambda file: bool(file.remark), default=LogFile("The folder", "", (), (), 0, 0))
+    reason = file.remark or f"It has {file.found}. {_NEXT_STEP}"
     if len(files) == 1:
-        raise FilesError(f"{files[0].name} is not an etcd log. {files[0].remark or _NEXT_STEP}")
+        raise FilesError(f"{file.name} is not an etcd log. {reason}")
     names = ", ".join(_name(path) for path in paths[:3]) + (" and others" if paths[3:] else "")
-    remarks = (f"{file.name}: {file.remark}" for file in files if file.remark)
-    raise FilesError(f"No etcd log found in {names} ({count_text(len(files), 'file')}). {next(remarks, _NEXT_STEP)}")
+    raise FilesError(f"No etcd log found in {names} ({count_text(len(files), 'file')}). {file.name}: {reason}")
 
 
 def _name(path: Path | str) -> str:
@@ -244,7 +245,7 @@ class _Reading:
         elif not head:
             self._skip(name, "It is damaged." if stream.is_cut else "It is empty.")
         elif _is_binary(head):
-            self._skip(name, "")
+            self.files.append(LogFile(name, "", (), (), 0, 0, found="binary data"))
         else:
             files = parse_log(name, stream.chunks(), time.time())
             self._add(
@@ -340,4 +341,5 @@ def _in_memory(stream: _Stream) -> IO[bytes]:
 def _is_binary(head: bytes) -> bool:
     """Return whether a file begins with something else than text. Zeros do not count, since a log can have them."""
     head = head.replace(b"\0", b"")
-    return len(head.translate(None, _TEXT)) * 3 > len(head)
+    # A tenth of random bytes are control characters. In UTF-16, they are halves of other characters.
+    return len(head.translate(None, _TEXT)) * 16 > len(head) and not head.startswith((b"\xff\xfe", b"\xfe\xff"))

@@ -8,7 +8,7 @@ from msgspec import Struct
 class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
     """A line that matters, without its envelope, and without secrets.
 
-    file, number: where it is; the first line has the number 1
+    file, number: where it is; the first line has the number 1. In an export, the records are counted
     at_ns:        its time by the clock of its member
     level:        etcd's, or "systemd" for what systemd or the kernel says about its process. A panic or fatal error
                   of Go's runtime has the level "panic" and its first line as `msg` ("panic: …"). If the envelope
@@ -53,6 +53,7 @@ class LogFile(Struct, frozen=True, gc=False):
     remark:     sentences for the user about this file ("It is …"): why it was skipped, or what is uncertain in it
     member_id:  of the member that runs on its machine now, if that was asked
     layout:     the systemd unit that wrote it, or `POD`; "" if neither its envelope nor its path shows that
+    found:      what it has instead, if it is no log of etcd
     """
 
     name: str
@@ -64,3 +65,4 @@ class LogFile(Struct, frozen=True, gc=False):
     remark: str = ""
     member_id: str = ""
     layout: str = ""
+    found: str = "no content"

@@ -187,7 +187,7 @@ _OTHER_ERROR: Final = LineKind(lambda fields: (fields["msg"], 0))
 _OPEN_FILES: Final = _flood()
 _FATAL: Final = LineKind()
 
-_ID: Final = "[0-9a-f]{1,16}"
+_ID: Final = "[0-9a-f][0-9a-f]{0,15}+"  # `re` skips an alternative at once if it begins with another character
 _PATTERNS: Final = (
     (rf"{_ID} became (?:leader|follower) at term ", ROLE),
     (rf"{_ID} (?:became (?:pre-)?candidate|is starting a new election) at term ", CAMPAIGN),
@@ -202,7 +202,7 @@ _PATTERNS: Final = (
     (rf"{_ID} received Msg(?:Pre)?VoteResp ", _flood("msg")),
     (rf"{_ID} no leader at term ", _flood("msg")),
 )
-_ANY_PATTERN: Final = re.compile("|".join(f"({pattern})" for pattern, _ in _PATTERNS))
+_ANY_PATTERN: Final = re.compile("|".join(f"{pattern}()" for pattern, _ in _PATTERNS))
 
 FIELDS: Final = frozenset(
     """

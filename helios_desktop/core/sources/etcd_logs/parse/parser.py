@@ -4,9 +4,10 @@ Every line is decoded, but of a flood only the worst line per second is redacted
 """
 
 import re
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from itertools import chain, pairwise
 from typing import Any, Final
 
 import msgspec
@@ -14,17 +15,19 @@ from msgspec.structs import replace
 
 from helios_desktop.core.sources.etcd_distributions import POD, layout_of
 from helios_desktop.core.sources.etcd_logs.parse.envelopes import (
+    CRASH,
     JSON_START,
-    MAX_LINE,
+    Origin,
+    Unwrapped,
     Unwrapper,
     latest_s,
     seconds_between,
-    split_lines,
     stamp_s,
 )
+from helios_desktop.core.sources.etcd_logs.parse.exports import NO_END, split
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd_logs.parse.messages import Fields, LineKind, kind_of, known_kind
-from helios_desktop.core.sources.etcd_logs.parse.redaction import kept_fields, scrubbed
+from helios_desktop.core.sources.etcd_logs.parse.redaction import kept_fields, safe_text, scrubbed
 from helios_desktop.core.sources.etcd_logs.parse.text_formats import (
     console_fields,
     cut_fields,
@@ -36,10 +39,11 @@ from helios_desktop.core.sources.etcd_logs.parse.thinning import joined_ranges, 
 MAX_LINES: Final = 40_000
 """The limit per file. When a file has that many lines, they are merged into half as many."""
 MAX_RANGES: Final = 100_000
-_MAX_WRITERS: Final = 256
+_MAX_WRITERS: Final = 1024
 _MAX_FLOODS: Final = 512
 _MAX_FLOOD_LINE: Final = 4096
-_MAX_PREFIX: Final = 200
+_MAX_QUOTED: Final = 5
+_SAMPLE_SIZE, _REVERSED_SIZE = 1 << 18, 64 << 20
 _MAX_UNDATED: Final = 1000
 _FIRST_S, _LAST_S = 1_356_998_400, 4_102_444_800  # the years 2013 and 2100
 _ZONE_STEP_S: Final = 900
@@ -50,6 +54,8 @@ _NO_YEAR: Final = (
 )
 _PAGED: Final = "A pager has cut off its lines, so causes may be missing. With journalctl, use --no-pager and --all."
 _ALL_DAMAGED: Final = "Its lines are cut off or have another format. With journalctl, use --no-pager and --all."
+_REVERSED: Final = "It has the newest line first, so its lines are counted from the end."
+_EXPORT: Final = 'JSON or CSV, but no whole line of etcd in a field such as "message", "log" or "line"'
 _WHOLE_SECONDS: Final = "Its elections have only whole seconds, so they may have happened up to a second later."
 
 _decode: Final = msgspec.json.Decoder(dict[str, Any]).decode
@@ -66,7 +72,10 @@ _AMBIGUOUS: Final = frozenset(
         "updated member",
     }
 )
-_CRASH: Final = re.compile(r"panic: |fatal error: |unexpected fault address |SIG[A-Z]{3,4}: ")
+_CRASH: Final = re.compile(CRASH)
+_END_OF_JSON: Final = re.compile(r'(?!\{)(?=.*":).*\}$')
+_RUNS_ETCD: Final = re.compile(r"(?i)etcd|k3s|rke2|k0s|^(?:docker|podman)")
+_WRITTEN: Final = re.compile(r"(?<=\d[T ])\d\d:\d\d:[\d.]+")
 _UNIT: Final = re.compile(
     r"([\w@.-]+)\.service: (?:Main process exited|Failed with|Killing|A process .* OOM|Start req)"
 )
@@ -114,10 +123,20 @@ def parse_log(name: str, chunks: Iterable[bytes], now_s: float = 0) -> list[LogF
 
     now_s: gives the year if no line has one. Without it, such lines are unreadable
     """
-    parser = _Parser(name, now_s)
-    for lines, has_end in split_lines(chunks):
-        parser.read(lines, has_end=has_end)
-    return parser.finish()
+    return _Parser(name, now_s).read(chunks)
+
+
+def _take(lines: Iterator[Unwrapped], size: int) -> Iterator[Unwrapped]:
+    """Yield the next lines, until they need about `size` bytes of memory."""
+    while size > 0 and (line := next(lines, None)):
+        size -= len(line[2]) + 200
+        yield line
+
+
+def _is_newest_first(lines: list[Unwrapped]) -> bool:
+    by_writer = sorted(lines, key=lambda line: line[0])
+    steps = list(pairwise(time for _, stamp, text in by_writer for time in _WRITTEN.findall(text[:80] + stamp)[:1]))
+    return sum(first > second for first, second in steps) > 2 * sum(first < second for first, second in steps) + 1
 
 
 def _ns(at_s: float) -> int:
@@ -130,61 +149,73 @@ class _Parser:
         self._now_s = now_s
         self._number = 0
         self._kept = 0
-        self._unwrapper = Unwrapper()
-        self._plain = _Writer()
-        self._writers = {("", ""): self._plain}
+        self._writers: dict[Origin, _Writer] = {}
+        self._unreadable = 0
         self._floods: dict[tuple[_Writer, LineKind, object], _Flood] = {}
 
-    def read(self, lines: list[str], *, has_end: bool) -> None:
-        for line in lines:
-            self._number += 1
-            if line.startswith(JSON_START):
-                self._read_json(self._plain, "", line)
-            elif line and (unwrapped := self._unwrapper.unwrap(line[:MAX_LINE].rstrip("\r"))):
-                host, program, stamp, text = unwrapped
-                if (start := text.find(JSON_START, 0, _MAX_PREFIX)) >= 0:
-                    self._read_json(self._writer(host, program), stamp, text[start:])
-                else:
-                    self._read_text(host, program, stamp, text, has_end=has_end)
-
-    def finish(self) -> list[LogFile]:
+    def read(self, chunks: Iterable[bytes]) -> list[LogFile]:
+        unwrapper = Unwrapper()
+        rest = unwrapper.unwrap(split(chunks))
+        sample = list(_take(rest, _SAMPLE_SIZE))
+        lines = in_file = chain(sample, rest)
+        remarks = set[str]()
+        if _is_newest_first(sample):
+            # A very long file is reversed in parts, which are then put in order like rotated files.
+            lines = chain.from_iterable(iter(lambda: list(_take(in_file, _REVERSED_SIZE))[::-1], []))
+            remarks.add(_REVERSED)
+        for self._number, (origin, stamp, text) in enumerate(lines, 1):
+            if text.startswith(JSON_START):
+                self._read_json(self._writers.get(origin) or self._writer(origin), stamp, text.rstrip())
+            else:
+                self._read_text(origin, stamp, text)
         for writer in self._writers.values():
             self._add_undated(writer)
         self._end_floods()
-        writers = [(key, writer) for key, writer in self._writers.items() if writer.is_etcd]
-        if not writers:
-            remarks = {remark for writer in self._writers.values() for remark in writer.remarks}
-            if any(writer.unreadable and not writer.total for writer in self._writers.values()):
-                remarks = remarks or {_ALL_DAMAGED}
-            return [LogFile(self._name, "", (), (), 0, 0, " ".join(sorted(remarks)))]
-        unreadable = len(self._unwrapper.split)
-        if self._plain.total <= 1 and writers[-1][1] is not self._plain:
-            # These lines have lost their envelope, as the first one does if a file is cut.
-            writers = [(key, writer) for key, writer in writers if writer is not self._plain]
-            unreadable += self._plain.total + self._plain.unreadable
-        writers[0][1].unreadable += unreadable
-        pod = _POD.search(self._name)
-        return [
+        self._unreadable += len(unwrapper.split)
+        return self._files(remarks) or [self._refusal(remarks - {_REVERSED}, sample, is_export=unwrapper.is_export)]
+
+    def _files(self, remarks: set[str]) -> list[LogFile]:
+        writers = {origin: writer for origin, writer in self._writers.items() if writer.is_etcd}
+        # etcd can run under any name, but then it has more than a few lines, and more than any that is named etcd.
+        named = {origin: writers[origin].total for origin in writers if all(map(_RUNS_ETCD.search, origin.programs))}
+        if named.get(Origin()) == 1 < len(named):  # a line has lost its envelope, as the first one of a cut file can
+            self._unreadable += writers.pop(Origin()).total
+        other_lines = self._number - sum(writer.total for writer in writers.values())
+        quoted = max([min(_MAX_QUOTED, other_lines), *named.values()])
+        if others := [origin for origin in writers.keys() - named.keys() if writers[origin].total <= quoted]:
+            remarks.add(f"Lines from {_programs(others)} only seem to quote etcd. To use them, open them on their own.")
+        pod = "".join(_POD.findall(self._name))
+        files = [
             LogFile(
                 self._name,
-                host or (pod[1] if pod else ""),
+                safe_text(origin.host or pod),
                 tuple(sorted(writer.lines, key=lambda line: line.number)),
                 tuple(joined_ranges(writer.seconds, MAX_RANGES)),
                 writer.total,
                 writer.unreadable,
-                " ".join(sorted(writer.remarks)),
-                layout=POD if pod or self._unwrapper.is_from_pod else layout_of(program),
+                " ".join(sorted(writer.remarks | remarks)),
+                layout=POD if pod or origin.is_pod else layout_of("".join(origin.programs[-1:])),
             )
-            for (host, program), writer in writers
+            for origin, writer in writers.items()
+            if origin not in others
         ]
+        return [replace(file, unreadable=file.unreadable + self._unreadable) for file in files[:1]] + files[1:]
 
-    def _writer(self, host: str, program: str) -> _Writer:
-        if writer := self._writers.get((host, program)):
+    def _refusal(self, remarks: set[str], sample: list[Unwrapped], *, is_export: bool) -> LogFile:
+        remarks = remarks.union(*(writer.remarks for writer in self._writers.values()))
+        if any(writer.unreadable and not writer.total for writer in self._writers.values()):
+            remarks = remarks or {_ALL_DAMAGED}
+        programs = _programs(origin for origin, _, _ in sample) or "an unknown program"
+        found = _EXPORT if is_export else f"text from {programs}, but no line that begins like one of etcd"
+        return LogFile(self._name, "", (), (), 0, 0, " ".join(sorted(remarks)), found=found)
+
+    def _writer(self, origin: Origin) -> _Writer:
+        if writer := self._writers.get(origin):
             return writer
         if len(self._writers) > _MAX_WRITERS:
-            self._plain.unreadable += 1
+            self._unreadable += 1
             return _Writer()
-        return self._writers.setdefault((host, program), _Writer())
+        return self._writers.setdefault(origin, _Writer())
 
     def _read_json(self, writer: _Writer, stamp: str, text: str) -> None:
         try:
@@ -286,36 +317,35 @@ class _Parser:
                 other_writer.windows |= windows
             self._kept = min(sum(len(writer.lines) for writer in writers), MAX_LINES * 3 // 4)
 
-    def _read_text(self, host: str, program: str, stamp: str, text: str, *, has_end: bool) -> None:
+    def _read_text(self, origin: Origin, stamp: str, text: str) -> None:
         """Read a line that is not JSON: another format of etcd, a crash, systemd, or other output."""
+        has_end, text, program = not text.endswith(NO_END), text.removesuffix(NO_END), "".join(origin.programs[-1:])
         try:
             if fields := console_fields(text):
                 at_s = datetime.fromisoformat(fields["ts"]).timestamp()
-                self._add(self._writer(host, program), stamp, at_s, fields, len(text))
+                self._add(self._writer(origin), stamp, at_s, fields, len(text))
             elif fields := old_fields(text):
                 if not has_end and fields["level"] != "fatal":
                     raise ValueError  # noqa: TRY301 - a number at its end can be cut, so it is as damaged as the others
-                writer = self._writer(host, program)
+                writer = self._writer(origin)
                 if writer.undated:
                     self._add_undated(writer, _old_time_s(writer, fields["ts"], stamp), stamp)
                 self._add(writer, stamp, _old_time_s(writer, fields["ts"], stamp), fields, len(text))
-            elif "etcd" in program and (fields := journal_fields(text)):
+            elif "etcd" in program and stamp and (fields := journal_fields(text)):
                 # As a service, etcd 3.4 leaves the time and the level to the journal.
-                writer = self._writer(host, program)
+                writer = self._writer(origin)
                 if at_s := _time_s(writer, stamp):
                     self._add(writer, stamp, at_s, fields, len(text))
                 else:
                     writer.undated.append((self._number, stamp, fields))
                     if len(writer.undated) * len(self._writers) >= _MAX_UNDATED or len(text) > _MAX_FLOOD_LINE:
                         self._add_undated(writer)
-            elif text.startswith('{"') and all(f'"{name}":' in text for name in ("level", "ts", "caller", "msg")):
-                self._read_json(self._writer(host, program), stamp, text)  # a collector has sorted its fields
-            elif self._number == 1 and text.endswith("}") and '":' in text and not text.startswith("{"):
-                self._plain.unreadable += 1
+            elif self._number == 1 and _END_OF_JSON.match(text):
+                self._unreadable += 1
             else:
-                self._read_about(host, program, stamp, text)
+                self._read_about(origin, program, stamp, text)
         except (ValueError, TypeError, OverflowError, RecursionError):
-            self._writer(host, program).unreadable += 1
+            self._writer(origin).unreadable += 1
 
     def _add_undated(self, writer: _Writer, later_s: float = 0, later_stamp: str = "") -> None:
         """Add the lines that wait for a year: that of a later line of Raft, or else the most recent one."""
@@ -333,13 +363,13 @@ class _Parser:
                 writer.unreadable += 1
         self._number = present
 
-    def _read_about(self, host: str, program: str, stamp: str, text: str) -> None:
+    def _read_about(self, origin: Origin, program: str, stamp: str, text: str) -> None:
         """Keep the first line of a crash, and what systemd or the kernel says about the end of etcd's process."""
         if _CRASH.match(text):
-            level, writer = "panic", self._writers.get((host, program))
+            level, writer = "panic", self._writers.get(origin)
         elif program in {"systemd", "kernel", ""} and (found := _UNIT.match(text) or _OUT_OF_MEMORY.match(text)):
             level, text = "systemd", text if found.re is _UNIT else found[0]
-            writer = self._writer_named(host, found[1])
+            writer = self._writer_named(origin, found[1])
         else:
             return
         if writer:
@@ -347,13 +377,17 @@ class _Parser:
         if writer and writer.is_etcd and _FIRST_S < (at_s := _time_s(writer, stamp)) < _LAST_S:
             self._keep(writer, self._number, at_s, {"level": level, "msg": text})
 
-    def _writer_named(self, host: str, name: str) -> _Writer | None:
+    def _writer_named(self, origin: Origin, name: str) -> _Writer | None:
         """Return the writer that a unit or process belongs to, if there is no doubt."""
-        if writer := self._writers.get((host, name)):
+        if writer := self._writers.get(origin._replace(programs=(*origin.programs[:-1], name))):
             return writer
         # The program can have another name than its unit, as k0s has, and `journalctl -o cat` shows none.
-        on_host = [writer for (other, _), writer in self._writers.items() if other == host and writer.is_etcd]
+        on_host = [writer for other, writer in self._writers.items() if other[:2] == origin[:2] and writer.is_etcd]
         return on_host[0] if name in _NAMES and len(on_host) == 1 else None
+
+
+def _programs(origins: Iterable[Origin]) -> str:
+    return scrubbed(", ".join(sorted({program for origin in origins for program in origin.programs[:1]})[:5]))
 
 
 def _is_etcd(message: str, caller: str) -> bool:

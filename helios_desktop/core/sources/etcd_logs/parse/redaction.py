@@ -56,8 +56,6 @@ def key_prefix(key: str) -> str:
 
 def scrubbed(text: str) -> str:
     """Return a text of bounded length on one line, without what could be a secret or control a terminal."""
-    if _PLAIN.fullmatch(text):
-        return text
     if len(text) > MAX_TEXT:
         # A word that is cut could no longer be recognised as a secret.
         text = text[: max(text.rfind(" ", 0, MAX_TEXT), text.rfind(",", 0, MAX_TEXT), 0)] + _HIDDEN
@@ -66,6 +64,8 @@ def scrubbed(text: str) -> str:
 
 @lru_cache(maxsize=4096)
 def _scrubbed(text: str) -> str:
+    if _PLAIN.fullmatch(text):
+        return text
     for pattern, replacement in _REPLACEMENTS:
         text = pattern.sub(replacement, text)
     return safe_text(text)

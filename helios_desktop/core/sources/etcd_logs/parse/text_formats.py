@@ -13,8 +13,6 @@ _OLD: Final = re.compile(
     r"(?:raft(\d{4}/\d\d/\d\d \d\d:\d\d:\d\d) (?:([A-Z])[A-Z]+: )?"
     r"|(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{6}) ([A-Z]) \| ([\w/.]+): )"
 )
-_MAX_OLD_START: Final = 250
-"""Log viewers and test runners put columns of their own before a line."""
 _WHOLE_FIELDS: Final = re.compile(r'\{(?:"[^"]*+":(?:"(?:[^"\\]++|\\.)*"|\[[^\]]*+\]|[\w.]++),)+')
 _PEER_FAILURE: Final = re.compile(r"failed to (?:dial|read|write|heartbeat|post) ([0-9a-f]{1,16}) on ")
 _OLD_FATAL: Final = re.compile(
@@ -125,7 +123,7 @@ def old_fields(text: str) -> dict[str, Any] | None:
 
     Its `ts` has no time zone. For a line of Raft, it has only whole seconds.
     """
-    if not ((" | " in text or "raft2" in text) and (found := _OLD.search(text, 0, _MAX_OLD_START))):
+    if not (found := _OLD.match(text)):
         return None
     raft_time, raft_level, time, level, package = found.groups("")
     # The texts about authentication contain users and tokens.

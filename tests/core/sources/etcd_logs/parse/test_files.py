@@ -58,6 +58,8 @@ def zipped(data: bytes) -> bytes:
 
 PACKED: dict[str, tuple[Callable[[bytes], bytes], str]] = {
     "plain": (bytes, ""),
+    "after a table": (lambda data: f"{'─' * 2000}\n".encode() + data, ""),
+    "UTF-16": (lambda data: f"{'─' * 2000}\n{data.decode()}".encode("utf-16"), ""),
     "gz": (gzip.compress, ""),
     "xz": (lzma.compress, ""),
     "bz2": (bz2.compress, ""),
@@ -150,8 +152,11 @@ def test_progress_rises_to_the_total_and_can_cancel(tmp_path: Path) -> None:
         (b"LPKSHHRH\0\0", "journalctl --file"),
         (zipped(LOG)[:-30], "zip file that is damaged"),
         (gzip.compress(tar(LOG, "x" * 3_000_000)), "cut off or damaged"),
+        (b"Jan 01 00:00:01 cp1 sshd[1]: hello\n", "text from sshd.*journalctl -u etcd"),
+        (b"time,message\n1,hello\n", "JSON or CSV.*field"),
+        (bytes(range(256)), "binary data"),
     ],
-    ids=["empty", "text", "endless line", "pager", "journal", "zip", "huge header"],
+    ids=["empty", "text", "endless line", "pager", "journal", "zip", "huge header", "syslog", "export", "binary"],
 )
 def test_file_that_is_no_log_has_a_reason(data: bytes, reason: str, tmp_path: Path) -> None:
     with pytest.raises(FilesError, match=f"is not an etcd log.*{reason}"):

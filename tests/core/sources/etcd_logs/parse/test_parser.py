@@ -42,6 +42,11 @@ ENVELOPES = {
     "console": ("", [f"2026-01-01T00:00:01.500000Z\tinfo\traft\tetcdserver/zap_raft.go:77\t{LEADER}"]),
     "collector": ("", [json.dumps({"@timestamp": STAMP, "message": LINE})]),
     "collector, indented": ("", [f'  "message" : {json.dumps(LINE)},']),
+    "unknown field": ("", [json.dumps({"time": STAMP, "entry": LINE})]),
+    "CSV without header": ("cp1", ['cp1,"{}"'.format(LINE.replace('"', '""'))]),
+    "talosctl": ("10.0.0.1", [f"10.0.0.1: {LINE}"]),
+    "jq": ("", [json.dumps(json.loads(LINE), indent=2)]),
+    "array of lines": ("", [json.dumps([LINE])]),
     "3.4 in a pod": ("", [f"{STAMP} stderr F raft2026/01/01 03:00:01 INFO: {LEADER}"]),
 }
 
@@ -85,6 +90,12 @@ def test_first_and_last_line_that_are_cut_off_are_unreadable(envelope: str) -> N
     data = (f"{envelope}{LINE}\n" * 4).encode()[60:-20]
     (file,) = parse_log("cut", (data[index : index + 7] for index in range(0, len(data), 7)))
     assert (file.total, file.unreadable) == (2, 2)
+
+
+def test_first_line_that_has_lost_its_envelope_is_no_other_member() -> None:
+    text = f"Jan 01 00:00:01 cp1 etcd[1]: {LINE}\n" * 3
+    for start in range(40):
+        assert [file.host for file in parse_log("cut", [text[start:].encode()])] == ["cp1"]
 
 
 def test_line_that_continues_a_torn_one_is_read() -> None:
@@ -146,6 +157,11 @@ def test_text_format_of_3_4_has_the_reason_why_a_peer_became_inactive() -> None:
 def test_text_format_of_3_4_is_found_behind_the_columns_of_a_log_viewer() -> None:
     file = parsed(f"node-7\tetcd-0\traft2026/01/01 00:00:00 INFO: {LEADER} ")
     assert [line.msg for line in file.lines] == [LEADER]
+
+
+def test_sentence_with_a_comma_is_no_header_of_csv() -> None:
+    slow = "2026-01-01 00:00:00.100000 W | wal: sync duration of 2s, expected less than 1s"
+    assert parsed("Hello, this is the log", slow).total == 1
 
 
 def test_journal_of_3_4_gets_its_year_from_a_later_line_of_raft() -> None:
