@@ -40,7 +40,8 @@ _ENVELOPES: Final = {
     "stern": rf"(?:(?P<scope>{_NAME}) )?(?=\w+-)(?P<pod>{_NAME}) (?P<container>etcd) (?={_ETCD}|{_ISO})",
     "other JSON": rf'(?P<columns>)\s*+[{{"].{{0,2000}}?" ?: ?(?="\{{\\"level\\":){_STRING}',
     "other CSV": r'(?P<columns>(?:[^{]{0,250}[,;\t])?)"(?P<cell>\{""level"":(?:[^"]++|"")*+)"',
-    "other columns": rf"""(?P<columns>(?:[^"'{{:]|:(?! [A-Za-z])){{0,250}}?[\s,;:=|\]] ?)(?={_ETCD})""",
+    "other columns": r"""(?=[^"{]{0,300}(?:[{|\t]|raft2|panic|fa[tu]|SIG))"""  # only to fail sooner
+    rf"""(?P<columns>(?:[^"'{{:]|:(?! [A-Za-z])){{0,250}}?[\s,;:=|\]] ?)(?={_ETCD})""",
 }
 """What can be before a line, also several times. The line follows, or is quoted in the group `string` or `cell`."""
 _ROWS: Final = [re.compile(pattern) for pattern in _ENVELOPES.values()]

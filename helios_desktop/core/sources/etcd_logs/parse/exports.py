@@ -122,7 +122,7 @@ def _flat(value: dict[str, Any], depth: int) -> dict[str, Any]:
             value = value | {"attributes": {"msg": message, "level": value.get("status")} | parsed}
     if _NESTED.isdisjoint(map(type, value.values())):
         return value
-    flat = {}
+    flat: dict[str, Any] = {}
     for name, field in value.items():
         if isinstance(field, dict) and depth < _MAX_DEPTH:
             flat |= {f"{name[:_MAX_NAME]}.{path}": inner for path, inner in _flat(field, depth + 1).items()}
