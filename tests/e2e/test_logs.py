@@ -10,6 +10,7 @@ import pytest
 
 from tests.core.export.reported import read_page, section
 from tests.core.sources.etcd_logs.real_logs import real_lines
+from tests.core.sources.etcd_logs.written import LEADER, written
 
 Shell = Any  # the class is in conftest, which cannot be imported
 
@@ -27,7 +28,8 @@ def logs(shell: Shell, tmp_path: Path) -> list[str]:
 
 def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: list[str], tmp_path: Path) -> None:
     done = shell.run("incidents", "--json", *logs)
-    incident = json.loads(done.stdout)  # no two stops are 30 s apart
+    incident, warning = map(json.loads, done.stdout.splitlines())  # no two stops are 30 s apart
+    assert (warning["type"], warning["node_id"], warning["count"]) == ("log_warning", "cp2", 2)
     assert done.returncode == 0
     stops = [fault for fault in incident["faults"] if fault["cause"] == "stopped"]
     assert (stops[0]["node_id"], stops[0]["since"][:21]) == ("cp2", "2026-12-25T18:32:25.1")
@@ -35,6 +37,18 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
     assert " for 12.2 to " in incident["summary"]
     assert done.stderr.count("log lines from 3 files") == 1
     assert not list((tmp_path / "scratch").iterdir())
+
+
+@pytest.mark.slow
+def test_hostile_warning_is_saved_and_shown_as_text(shell: Shell, tmp_path: Path) -> None:
+    log, saved, report = (tmp_path / name for name in ("n1.log", "n1.helios", "n1.html"))
+    log.write_text(f"{written(LEADER)}\n" + written("odd <script>\x1b[2J", 9, "warn", {"error": "its cause"}) + "\n")
+    shell.run("trim", str(log), "--out", str(saved))
+    said = shell.run("incidents", str(saved)).stderr
+    assert "warnings, but no incidents" in said
+    assert "n1 warn: odd <script> [2J: its cause (1 time, " in said
+    shell.run("report", str(saved), "--out", str(report))
+    assert "odd &lt;script&gt; [2J: its cause" in report.read_text()
 
 
 def test_info_names_the_logs_and_not_the_temporary_file(shell: Shell, logs: list[str], tmp_path: Path) -> None:

@@ -152,6 +152,7 @@ async def _compare_data(monitor: Monitor, output: Output, *, as_json: bool) -> E
             "revision": None if compared is None else compared.revision,
             "same": [] if compared is None else [list(group) for group in compared.groups],
             "confirmed": compared is not None and compared.is_confirmed,
+            "differences": list(result.differences),
             "missing": list(result.not_compared),
             "errors": [f"{node}: {reason}" for node, reason in result.not_compared.items()],
         }

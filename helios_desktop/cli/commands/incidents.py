@@ -23,15 +23,17 @@ from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import Checked, checked_curves, what_was_checked
 from helios_desktop.core.export.report_reading import read_range
+from helios_desktop.core.journal.files import opened
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import duration_text
+from helios_desktop.core.model.formatting import duration_text, log_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.observation import Observation
-from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows
 from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.sources.log_warnings import WARNINGS_TITLE, LogWarning, read_warnings
 from helios_desktop.core.system.atomic_file import ExportCancelled
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.threads import IsCancelled, Progress
@@ -124,21 +126,31 @@ async def incidents_of_recording(
 ) -> int:
     """Write the incidents of a recording, oldest first. Returns the exit code. Raises `CommandError`."""
 
-    def read(progress: Progress, is_cancelled: IsCancelled) -> tuple[list[IncidentRow], Checked | None]:
+    def read(
+        progress: Progress, is_cancelled: IsCancelled
+    ) -> tuple[list[IncidentRow], Checked | None, list[LogWarning]]:
         within, job = resolve_range(path, options.bounds, None), Job(progress, is_cancelled)
+        with opened(path) as reader:
+            warnings = read_warnings(reader.meta(), within.since_ns, within.until_ns)
         if rows := all_incident_rows(path, within):
-            return rows, None
+            return rows, None, warnings
         with read_range(path, within.since_ns, within.until_ns, job) as recorded:
             curves = checked_curves(recorded.span)
             recorded.fill(curves, job)
-            return [], what_was_checked(recorded.summary, curves)
+            return [], what_was_checked(recorded.summary, curves), warnings
 
-    rows, checked = await run_job(read, "reading", failures=(*SAVE_ERRORS, ExportCancelled), err=err)
+    rows, checked, warnings = await run_job(read, "reading", failures=(*SAVE_ERRORS, ExportCancelled), err=err)
     if not rows:
         for line in ("no incidents",) if checked is None else checked.lines:
-            print_message(err, escaped(line))
+            print_message(
+                err, escaped(line.replace("no incidents", "warnings, but no incidents") if warnings else line)
+            )
     format_row = _formatter(out, as_json=options.as_json, colour=colour)
-    write_all(line_stream(out, as_json=options.as_json, colour=colour), map(format_row, rows))
+    records = [json_text(_warning_record(warning), out) for warning in warnings if options.as_json]
+    write_all(line_stream(out, as_json=options.as_json, colour=colour), [*map(format_row, rows), *records])
+    if warnings and not options.as_json:
+        print_message(err, f"{WARNINGS_TITLE}:")
+        write_all(err, (f"  {escaped(warning.line(partial(log_time_text, zone=None)))}" for warning in warnings))
     return ExitCode.SUCCESS
 
 
@@ -156,6 +168,20 @@ def _record(row: IncidentRow) -> dict[str, object]:
         "summary": row.summary,
         **row.incident.record(),
         "duration_s": row.duration_ns / NS,
+    }
+
+
+def _warning_record(warning: LogWarning) -> dict[str, object]:
+    """Return the warning as a JSON object. Its keys are a contract."""
+    return {
+        "type": "log_warning",
+        "node_id": warning.member or None,
+        "level": warning.level,
+        "message": warning.message,
+        "count": warning.count,
+        "first": format_timestamp(warning.first_ns),
+        "last": format_timestamp(warning.last_ns),
+        "worst_s": warning.worst_ns / NS or None,
     }
 
 

@@ -17,6 +17,7 @@ from helios_desktop.core.journal.errors import FAILURES
 from helios_desktop.core.journal.files import RecordingError, unreadable
 from helios_desktop.core.recordings.opening import Opener
 from helios_desktop.core.recordings.recorded_incidents import all_incident_rows, last_changes
+from helios_desktop.core.sources.log_warnings import WARNINGS_TITLE
 from helios_desktop.core.system.threads import in_thread
 
 
@@ -36,6 +37,8 @@ async def show_recording_view(path: Path) -> int:
             raise CommandError(ExitCode.FAILURE, str(unreadable(path, error))) from None
         moments = Moments(replay, [row.incident for row in rows], events)
         notices = list(filter(None, [sentence, " ".join(replay.remarks[1:])]))
+        if count := sum(warning.count for warning in replay.warnings):
+            notices.append(f"{WARNINGS_TITLE}: {count}. helios-desktop incidents lists them.")
         worst = max(rows, key=lambda row: (row.severity, row.at_ns), default=None)
         choices = Choices(selected=None if worst is None else worst.incident.key)
         view = TerminalView(moments, choices, notices, is_ascii=is_ascii_terminal(sys.stderr))

@@ -3,7 +3,7 @@
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import tzinfo
-from functools import cache
+from functools import cache, partial
 from importlib.resources import files
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -38,6 +38,7 @@ from helios_desktop.core.model.formatting import (
 from helios_desktop.core.model.observation import Observation, as_quoted
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
+from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE, read_warnings
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.system.atomic_file import AtomicFile, check_not_source, write_error
 from helios_desktop.core.system.terminal import escaped_controls
@@ -106,6 +107,8 @@ def write_report(
     with read_range(source, since_ns, until_ns, job) as recorded:
         clock = Clock(zone, *recorded.span)
         context = _template_values(recorded, source, clock, event_filter or EventFilter(), job, about=about)
+        warnings = read_warnings(recorded.reader.meta(), since_ns, until_ns)
+    context["warnings"] = _table(WARNING_COLUMNS, [row.cells(partial(clock.time, digits=0)) for row in warnings])
     try:
         with AtomicFile(path) as target:
             for part in render(context, clock):
@@ -335,6 +338,7 @@ def _template() -> Template:
         duration_text=duration_text,
         summary=event_summary,
         signs=_SIGNS,
+        warnings_title=WARNINGS_TITLE,
         fits=lambda name: len(name) <= _NAME_LENGTH,
         graph_width=GRAPH_WIDTH,
         graph_height=GRAPH_HEIGHT,

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
-from itertools import chain
+from itertools import chain, permutations
 from typing import Final
 
 from helios_desktop.core.cluster.health.data_comparison import ComparedData, comparisons
@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.sources.net.failures import CallError
-from helios_desktop.core.sources.source import ComparingSession
+from helios_desktop.core.sources.source import ComparingSession, DataPosition
 
 MAX_COMPARISONS: Final = 4
 """A difference needs two, and a compaction can spoil one. Each of them costs every member a read of its database."""
@@ -22,25 +22,33 @@ class ComparisonResult:
 
     compared:     None unless at least two members were compared
     not_compared: the reason for each other member
+    differences:  a sentence for each member whose revision is too low for the entries that it has applied
     """
 
     compared: ComparedData | None
     not_compared: Mapping[str, str]
+    differences: tuple[str, ...] = ()
 
     @property
     def is_same(self) -> bool:
         """Whether all members were compared, and have the same data."""
-        return self.compared is not None and len(self.compared.groups) == 1 and not self.not_compared
+        return (
+            self.compared is not None and len(self.compared.groups) == 1 and not (self.not_compared or self.differences)
+        )
 
     @property
     def lines(self) -> list[str]:
         """The result, who was not compared and why, and what to do, as sentences."""
         no_result = "No result: fewer than two members could be compared."
-        lines = [no_result if self.compared is None else self.compared.text]
+        lines = (
+            list(self.differences or [no_result]) if self.compared is None else [*self.differences, self.compared.text]
+        )
         for node, reason in self.not_compared.items():
             lines.append(f"{node} was not compared: {reason}.")
         if self.compared is not None and len(self.compared.groups) > 1:
             lines.append(self._advice(self.compared))
+        elif self.differences:
+            lines.append(f"Back up the data of all members before you repair any: {procedures.REPAIR_DATA}")
         return lines
 
     def _advice(self, compared: ComparedData) -> str:
@@ -68,36 +76,56 @@ async def compare_data(
     get_state: returns the state with everything that the sessions have observed so far
     """
     number = max(comparisons(get_state()), default=0)
+    differences: dict[str, str] = {}
     for _attempt in range(MAX_COMPARISONS):
         number += 1
-        errors = await _read_hashes(sessions, number)
+        errors: dict[str, str] = {}
+        first, second, third = [await _read_positions(sessions, errors) for _round in range(3)]
+        differences |= _revision_differences(first, second, third)
+        for node in third:
+            try:
+                await sessions[node].read_data_hash(min(position.revision for position in third.values()), number)
+            except CallError as error:
+                errors[node] = error.failure.detail
         compared = comparisons(get_state()).get(number)
         if compared is None or compared.is_confirmed or not (compared.incomparable or len(compared.groups) > 1):
             break
     reasons = dict.fromkeys(sorted(get_state().members), "not connected")
     reasons |= dict.fromkeys(sessions, "its response is not a hash") | errors
     if compared is None:
-        return ComparisonResult(None, reasons)
-    reasons |= dict.fromkeys(compared.incomparable, "the history was compacted between its hash and the others")
+        return ComparisonResult(None, reasons, tuple(differences.values()))
+    why = "the revisions differ" if differences else "the history was compacted between its hash and the others"
+    reasons |= dict.fromkeys(compared.incomparable, why)
     if not (compared.groups or compared.incomparable):
         only = get_state().observers[compared.evidence.observation.observer].node or ""
         reasons[only] = "no other member has sent a hash"
     for node in chain.from_iterable(compared.groups):
         reasons.pop(node, None)
-    return ComparisonResult(compared if compared.groups else None, reasons)
+    return ComparisonResult(compared if compared.groups else None, reasons, tuple(differences.values()))
 
 
-async def _read_hashes(sessions: Mapping[str, ComparingSession], number: int) -> dict[str, str]:
-    """Request the hash of the latest common revision from one member at a time. Return the errors by member."""
-    revisions, errors = {}, {}
-    for node, session in sessions.items():
+async def _read_positions(sessions: Mapping[str, ComparingSession], errors: dict[str, str]) -> dict[str, DataPosition]:
+    """Return the positions of the members that have no error yet, and add to `errors`."""
+    positions = {}
+    for node in (node for node in sessions if node not in errors):
         try:
-            revisions[node] = await session.read_revision()
+            positions[node] = await sessions[node].read_position()
         except CallError as error:
             errors[node] = error.failure.detail
-    for node in revisions:
-        try:
-            await sessions[node].read_data_hash(min(revisions.values()), number)
-        except CallError as error:
-            errors[node] = error.failure.detail
-    return errors
+    return positions
+
+
+def _revision_differences(
+    first: Mapping[str, DataPosition], second: Mapping[str, DataPosition], third: Mapping[str, DataPosition]
+) -> dict[str, str]:
+    """Return a sentence per member that has applied all that another had committed, and then has a lower revision.
+
+    A member that only lags has not applied that. Each step has its own reading, because a status is not atomic.
+    """
+    return {
+        node: f"The data differs: {node} has applied all entries that {other} had at revision {first[other].revision}, "
+        f"but its own revision is only {third[node].revision}."
+        for node, other in permutations(third, 2)
+        if 0 < first[other].applied_index <= first[other].commit_index <= second[node].applied_index
+        and third[node].revision < first[other].revision
+    }

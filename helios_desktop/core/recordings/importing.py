@@ -5,6 +5,8 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from itertools import chain
 from pathlib import Path
 
+import msgspec
+
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
 from helios_desktop.core.journal.files import RecordingError, new_recording
@@ -35,6 +37,7 @@ def import_logs(paths: Sequence[Path], out: Path, on_progress: OnProgress) -> Ma
     except FilesError as error:
         raise RecordingError(str(error)) from error
     meta = {"cluster": contents.cluster, "remarks": "\n".join(contents.remarks)}
+    meta["warnings"] = msgspec.json.encode(contents.warnings).decode()
     with new_recording(out) as new:
         # The progress is repeated, so that the caller can still cancel.
         write_run(Writer(new.connection), meta, contents.observations, lambda _count: on_progress(*last))

@@ -28,6 +28,7 @@ from helios_desktop.core.recordings.state_at import (
     position_at,
     replay_steps,
 )
+from helios_desktop.core.sources.log_warnings import LogWarning, read_warnings
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 
@@ -64,6 +65,7 @@ class Replay:
 
     first_ns, last_ns: the time range. If the journal is still being written, `refresh_end` updates it
     remarks:           those of its manifest, if it was made from logs
+    warnings:          those in these logs that no incident explains
     speed:             the playback speed, 1.0 for real time
     jumped:            called when `log` and `series` have been replaced
     moved:             called when the time has changed, or playing has stopped
@@ -78,11 +80,13 @@ class Replay:
         at_ns: int,
         first_ns: int,
         last_ns: int,
+        warnings: list[LogWarning],
     ) -> None:
         self.config = config
         self.first_ns = first_ns
         self.last_ns = last_ns
         self.remarks: tuple[str, ...] = ()
+        self.warnings = warnings
         self.speed = 1.0
         self.jumped: Callable[[], None] = lambda: None
         self.moved: Callable[[], None] = lambda: None
@@ -174,7 +178,7 @@ class Replay:
         """Update the time range of a journal that is still being written."""
         span_ns = await self._read(self._reader.span_ns)
         if span_ns is not None:
-            self.first_ns, self.last_ns = span_ns[0], max(span_ns)
+            self.first_ns, self.last_ns = span_ns[0], max(span_ns), read_warnings(reader.meta())
 
     def play(self) -> None:
         """Advance the time at `speed` until `pause`, or until the end of the recording."""
@@ -264,7 +268,7 @@ async def open_replay(path: Path, config: ClusterConfig, at_ns: int | None = Non
     Raises `EmptyError`, and as `JournalReader` does.
     """
 
-    def load() -> tuple[JournalReader, ReplayPosition, int, int]:
+    def load() -> tuple[JournalReader, ReplayPosition, int, int, list[LogWarning]]:
         reader = JournalReader(path)
         on_failure.callback(_close_quietly, reader)
         span_ns = _span_of(reader)
@@ -273,9 +277,9 @@ async def open_replay(path: Path, config: ClusterConfig, at_ns: int | None = Non
         return reader, position, span_ns[0], max(span_ns)
 
     with ExitStack() as on_failure:  # this task can also be cancelled after `load` has succeeded
-        reader, position, first_ns, last_ns = await in_thread(load)
+        reader, position, first_ns, last_ns, warnings = await in_thread(load)
         on_failure.pop_all()
-    return Replay(reader, config, position, first_ns if at_ns is None else at_ns, first_ns, last_ns)
+    return Replay(reader, config, position, first_ns if at_ns is None else at_ns, first_ns, last_ns, warnings)
 
 
 def _close_quietly(reader: JournalReader) -> None:

@@ -21,6 +21,7 @@ from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.check_results import CheckStep, Steps
+from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
@@ -117,12 +118,21 @@ class GatewaySession(SourceSession, Protocol):
         """
 
 
+@dataclass(frozen=True)
+class DataPosition:
+    """The latest revision of a server's data, and its indices just after that; 0 if it does not report them."""
+
+    revision: int
+    commit_index: int
+    applied_index: int
+
+
 @runtime_checkable
 class ComparingSession(SourceSession, Protocol):
     """A session with a server that can compute a hash of its data, so that members can be compared."""
 
-    async def read_revision(self) -> int:
-        """Return the latest revision of the server's data. Raises `CallError`."""
+    async def read_position(self) -> DataPosition:
+        """Return how far the server's data is. Raises `CallError`."""
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
         """Observe a `DataHash`, at this revision if the server still has it, with the number of the comparison.
@@ -163,6 +173,7 @@ class FileContents:
     cluster: str
     observations: Iterable[Observation]
     remarks: tuple[str, ...] = ()
+    warnings: tuple[LogWarning, ...] = ()
 
 
 OnProgress = Callable[[int, int], None]

@@ -12,6 +12,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, row_time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
@@ -240,6 +241,8 @@ class TimelinePanel(QWidget):
             return "No rows match the filter. Try All messages." if is_filtered else "Waiting for the first message."
         if self.incidents.total:
             return "No incidents match the filter."
+        if isinstance(source, Replay) and source.warnings:
+            return "No incidents, but the logs have warnings."
         if self._view.health.level is Health.UNKNOWN:
             return f"Unknown: no {self._view.state.server} has reported the state of the cluster."
         at_ns, _types = source.log.columns(source.log.first, source.log.first + 1)

@@ -30,6 +30,7 @@ from helios_desktop.qt.window.incident_title import IncidentTitle
 from helios_desktop.qt.window.layout import fit_graphs, graph_list_width, graphs_px, share_height
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
+from helios_desktop.qt.window.warnings_table import WarningsTable
 from helios_desktop.qt.wording.connection_text import connection_summary
 
 _HANDLE_PX: Final = 4
@@ -60,6 +61,7 @@ class Panels(QWidget):
         self.charts = GraphsPanel(view, settings)
         self.graph_actions = GraphActions(self.charts)
         self.timeline = TimelinePanel(view, tasks)
+        self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.incidents.read)
         self.demo = DemoPanel(view, tasks)
@@ -168,7 +170,7 @@ class Panels(QWidget):
     @property
     def in_order(self) -> tuple[QWidget, ...]:
         """The parts of the page in reading order."""
-        lists = (self.timeline, self.graph_list)
+        lists = (self.timeline, self.warnings, self.graph_list)
         middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
         history = () if self._history is None else (self._history,)
         return (self.nodes, *middle, *history, self.side)
@@ -278,7 +280,10 @@ class Panels(QWidget):
         graphs.addWidget(self.charts)
         graphs.addStretch()
         self._lists.setContentsMargins(0, 0, 0, 0)
-        self._lists.addWidget(self.timeline, 3)
+        rows = QSplitter(Qt.Orientation.Vertical, handleWidth=_HANDLE_PX, childrenCollapsible=False)
+        rows.addWidget(self.timeline)
+        rows.addWidget(self.warnings)
+        self._lists.addWidget(rows, 3)
         self._lists.addWidget(self.graph_list, 2)
         self._lists.setSpacing(0)
         for pane in (self._graphs_pane, self._lists_pane):

@@ -5,12 +5,15 @@ from collections.abc import Sequence
 from itertools import chain, repeat
 from typing import Any
 
+import pytest
+
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.monitor.data_comparison import compare_data
 from helios_desktop.core.sources.etcd.metrics import Scrape
 from helios_desktop.core.sources.etcd.responses import DATA_HASH, METRICS
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.source import DataPosition
 from tests.core.sources.etcd.polled import PolledCluster
 
 
@@ -20,10 +23,11 @@ class HashingMember:
     def __init__(self, cluster: PolledCluster, name: str, hashes: Sequence[tuple[int, int] | None]) -> None:
         self._cluster, self._name = cluster, name
         self._hashes = chain(hashes, repeat(hashes[-1]))
+        self.position = DataPosition(10, 20, 20)
 
-    async def read_revision(self) -> int:
-        """Return always the same revision."""
-        return 10
+    async def read_position(self) -> DataPosition:
+        """Return always the same position."""
+        return self.position
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
         """Observe the next hash."""
@@ -51,6 +55,19 @@ async def test_compaction_between_two_hashes_is_no_difference() -> None:
     said = await compare(cluster, a=[(5, -1)], b=[(6, 4)], c=[(6, 4)])
     assert said.startswith("The data of b and c is the same at revision 10. a was not compared: the history was compa")
     assert cluster.texts == []
+
+
+@pytest.mark.parametrize("compacted", [1, 8])
+@pytest.mark.parametrize(("applied", "differs"), [(20, True), (17, False), (0, False)])
+async def test_lower_revision_is_a_difference_unless_it_is_lag(applied: int, differs: bool, compacted: int) -> None:
+    cluster = PolledCluster(3)
+    cluster.run(6)
+    sessions: dict[str, Any] = {name: HashingMember(cluster, name, [(5, compacted)]) for name in "ab"}
+    sessions["c"] = HashingMember(cluster, "c", [(5, 1)])
+    sessions["c"].position = DataPosition(7, 20, applied)
+    result = await compare_data(sessions, lambda: cluster.state)
+    assert result.lines[0].startswith("The data differs: c has applied") is differs
+    assert result.is_same is (compacted == 1 and not differs)
 
 
 async def test_one_hash_is_no_result_even_after_an_earlier_comparison_at_that_revision() -> None:

@@ -5,6 +5,7 @@ import base64
 import datetime as dt
 import io
 import random
+import re
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -140,6 +141,31 @@ async def test_damaged_data_of_one_member_is_found(create_cluster: Callable[...,
         health = monitor.state.health
         assert (health.level, health.headline) == (Health.CRITICAL, "Data differs on n3")
         assert health.reasons[0].text.startswith("The data of n3 differs from that of n1 and n2 at revision ")
+
+
+async def test_revision_that_prevents_a_comparison_is_the_difference(
+    create_cluster: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    cluster = create_cluster()
+    await cluster.start()
+    await cluster.call("kv/put", {"key": "Zm9v", "value": base64.b64encode(b"the first value").decode()})
+    damaged, database = cluster.members["n3"], _database(tmp_path)
+    await until(lambda: b"the first value" in database.read_bytes())
+    damaged.kill()
+    async with monitored(cluster) as (monitor, _incidents):
+        await until(lambda: monitor.state.health.leader in {"n1", "n2"})
+        for _put in range(20):
+            await cluster.call("kv/put", {"key": "Zm9v", "value": "YmFy"}, cluster.members["n1"])
+        await cluster.call("kv/compaction", {"revision": 21, "physical": True}, cluster.members["n1"])
+        # Its database claims ten entries that it has not applied.
+        index = re.compile(rb"(?s)(?<=consistent_index).{8}")
+        database.write_bytes(index.sub(lambda old: (int.from_bytes(old[0]) + 10).to_bytes(8), database.read_bytes()))
+        cluster.restart(damaged)
+        await cluster.wait_until_ready(damaged)
+        await until(lambda: len(reporting(monitor)) == 3)
+        result = await monitor.compare_data()
+    assert result.lines[0].startswith("The data differs: n3 has applied all entries")
+    assert result.not_compared == {"n3": "the revisions differ"}
 
 
 async def test_compaction_between_two_hashes_is_no_damage(

@@ -160,6 +160,8 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
     assert not window.panels.charts.graphs
     assert not recent_recordings(settings)
     assert "3 files" in window.panels.banner.text
+    assert not window.panels.warnings.isHidden()
+    assert "heartbeat" in window.panels.warnings.table.model().index(0, 6).data()
     window.panels.banner.dismiss.click()
     window.pacer.refresh()
     assert window.panels.banner.text == ""

@@ -53,7 +53,7 @@ from helios_desktop.core.sources.etcd.scraper import Scraper
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import needs_user
-from helios_desktop.core.sources.source import SessionOptions
+from helios_desktop.core.sources.source import DataPosition, SessionOptions
 from helios_desktop.core.system.tasks import run_until_first_end
 
 METRICS_OFFSET_NS: Final = NS // 20
@@ -165,9 +165,10 @@ class EtcdSession:
         await self._was_closed.wait()
         self._was_closed.clear()
 
-    async def read_revision(self) -> int:
-        """Return the latest revision of the member's data. Raises `CallError`."""
-        return int(_parsed_status(await self._live_client().read(Call.STATUS)).header.revision)
+    async def read_position(self) -> DataPosition:
+        """Return how far the member's data is. Raises `CallError`."""
+        status = _parsed_status(await self._live_client().read(Call.STATUS))
+        return DataPosition(int(status.header.revision), int(status.raft_index), int(status.raft_applied_index))
 
     async def read_data_hash(self, revision: int, comparison: int) -> None:
         """Observe the result of `hash_data`. Raises `CallError`."""

@@ -23,9 +23,10 @@ from helios_desktop.core.sources.etcd_logs.findings.contacts import contact_faul
 from helios_desktop.core.sources.etcd_logs.findings.elections import Succession, find_successions
 from helios_desktop.core.sources.etcd_logs.findings.excerpts import unexplained_faults
 from helios_desktop.core.sources.etcd_logs.findings.interruptions import find_interruptions
-from helios_desktop.core.sources.etcd_logs.findings.requests import SLOWNESS, request_faults, request_remarks
+from helios_desktop.core.sources.etcd_logs.findings.requests import SLOWNESS, request_faults
 from helios_desktop.core.sources.etcd_logs.findings.stops import ProcessEnd, Stops
 from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_signs
+from helios_desktop.core.sources.etcd_logs.findings.warnings import with_warnings
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd_logs.timeline.clocks import correct_clocks
@@ -48,7 +49,7 @@ def read_history(files: Sequence[LogFile], known: Mapping[str, str] | None = Non
 
     known: the names of the present members by their ids, if the cluster was asked
     """
-    histories = [_history(cluster) for cluster in identify(files, known)]
+    histories = [with_warnings(_history(cluster), cluster, files) for cluster in identify(files, known)]
     return [_with_strays(history, histories) for history in histories]
 
 
@@ -102,7 +103,7 @@ def _history(cluster: ClusterLogs) -> LogHistory:
         steps=tuple(sorted(steps, key=lambda step: step.at_ns)),
         faults=tuple(sorted(faults, key=lambda fault: fault.since_ns)),
         outages=tuple(sorted(outages, key=lambda outage: outage.began_ns)),
-        remarks=(*cluster.remarks, *request_remarks(members, faults)),
+        remarks=tuple(cluster.remarks),
     )
 
 

@@ -3,11 +3,14 @@
 import os
 import time
 from collections.abc import Iterator, Mapping, Sequence
+from datetime import UTC
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.model.formatting import date_time_text
 from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation
 from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.sources.etcd_logs.analysis import read_history
@@ -41,7 +44,7 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
     remarks = tuple(remark.replace(folder, "") for remark in remarks)
     layouts = {file.layout for file in files} - {""}
     observations = observations_of(_without_folder(history, folder), layouts.pop() if len(layouts) == 1 else "")
-    return FileContents(f"Logs of {names}", observations, remarks)
+    return FileContents(f"Logs of {names}", observations, remarks, history.warnings)
 
 
 def contents_since(files: Sequence[LogFile], known: Mapping[str, str], since_ns: int) -> FileContents:
@@ -53,7 +56,9 @@ def contents_since(files: Sequence[LogFile], known: Mapping[str, str], since_ns:
         histories, key=lambda history: max(member.covered[-1][1] for member in history.members if member.covered)
     )
     observations = _until_now(observations_of(_since(history, since_ns)), since_ns, time.time_ns())
-    return FileContents("", observations, (*_file_remarks(files), *history.remarks))
+    in_utc = partial(date_time_text, zone=UTC, with_zone=True)
+    warnings = (f"No incident explains: {row.line(in_utc)}" for row in history.warnings if row.last_ns >= since_ns)
+    return FileContents("", observations, (*_file_remarks(files), *history.remarks, *warnings))
 
 
 def _since(history: LogHistory, since_ns: int) -> LogHistory:

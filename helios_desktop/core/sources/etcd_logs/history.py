@@ -4,6 +4,7 @@ from msgspec import Struct
 
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.sources.etcd_logs.parse.line import LogLine
+from helios_desktop.core.sources.log_warnings import LogWarning
 
 
 class LoggedMember(Struct, frozen=True, gc=False):
@@ -85,3 +86,4 @@ class LogHistory(Struct, frozen=True, gc=False):
     faults: tuple[LoggedFault, ...]
     outages: tuple[LoggedOutage, ...]
     remarks: tuple[str, ...] = ()
+    warnings: tuple[LogWarning, ...] = ()

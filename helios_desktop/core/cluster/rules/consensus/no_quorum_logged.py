@@ -10,6 +10,6 @@ RULE = replace(
     condition=lambda _facts: (),
     reads="the logs of fewer members than a quorum",
     mixin_alerts=(),
-    active="the members with a log have no leader",
-    resolved="the members with a log had no leader",
+    active="the members with a log have no leader ({detail})",
+    resolved="the members with a log had no leader ({detail})",
 )

@@ -5,13 +5,11 @@ These lines show what the clients suffered, but rarely why. Without them, such a
 
 import re
 from collections.abc import Iterator, Sequence
-from datetime import UTC
 from itertools import chain
 from typing import Final
 
-from helios_desktop.core.model.formatting import count_text, date_time_text, duration_text
+from helios_desktop.core.model.formatting import count_text, duration_text
 from helios_desktop.core.model.report import Role
-from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.findings.starts import STARTING
 from helios_desktop.core.sources.etcd_logs.findings.symptoms import (
@@ -92,30 +90,6 @@ def request_faults(
             if not certificates.overlap("", fault.since_ns, fault.until_ns)
         )
     return found
-
-
-def request_remarks(members: Sequence[MemberLines], faults: Sequence[LoggedFault]) -> Iterator[str]:
-    """Yield what the clients suffered at worst, also if that was too little for a fault."""
-    waits = [(time_taken_ns(line), member.name) for member in members for line in _waits(member)]
-    longest_ns, name = max(waits, default=(0, ""))
-    if longest_ns >= NS:
-        yield f"The slowest request in the logs took {duration_text(longest_ns)}, on {name}."
-    # A member that comes back finds the connections that its clients have given up meanwhile.
-    lost = FaultTimes(fault for fault in faults if fault.is_lost)
-    unexplained = {
-        member.name: [at for at in _rejections(member) if not _is_during(at, lost, member.name)] for member in members
-    }
-    rejected = {name: lines for name, lines in unexplained.items() if lines}
-    if (count := sum(map(_count, rejected.values()))) >= _MANY_HANDSHAKES:
-        # A range from the first to the last one would suggest a fault that lasted so long.
-        most = max(chain.from_iterable(in_bursts(lines, _AGAIN_NS) for lines in rejected.values()), key=_count)
-        first, last = (date_time_text(at_ns, UTC) for at_ns in (most[0].first_ns, most[-1].last_ns))
-        when = f"at {first}" if first == last else f"from {first} to {last}"
-        part = f"{_count(most)} of them " if _count(most) < count else ""
-        yield (
-            f"The logs show {count_text(count, 'failed TLS handshake')} on {names_text(sorted(rejected))}, "
-            f"{part}{when} UTC. That is harmless unless a client cannot connect."
-        )
 
 
 def _count(lines: Lines) -> int:

@@ -26,6 +26,7 @@ from helios_desktop.core.model.formatting import count_text
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile
 from helios_desktop.core.sources.etcd_logs.parse.parser import MAX_RANGES, parse_log
 from helios_desktop.core.sources.etcd_logs.parse.redaction import safe_text
+from helios_desktop.core.sources.etcd_logs.parse.tally import MAX_BURSTS, condensed
 from helios_desktop.core.sources.etcd_logs.parse.thinning import fair_share, joined_ranges, thinned
 from helios_desktop.core.sources.source import STANDARD_INPUT, FilesError
 
@@ -178,7 +179,7 @@ class _Reading:
     def __init__(self, total: int, on_progress: Callable[[int, int], None]) -> None:
         self.files: list[LogFile] = []
         self._total, self._on_progress = total, on_progress
-        self._done = self._unpacked = self._reported = self._kept = self._ranges = 0
+        self._done = self._unpacked = self._reported = self._kept = self._ranges = self._bursts = 0
 
     def read_path(self, path: Path, size: int | None, *, is_required: bool) -> None:
         name, before = _name(path), self._done
@@ -309,6 +310,11 @@ class _Reading:
             share = fair_share((len(file.seconds) for file in self.files), MAX_RANGES * 2)
             self.files = [replace(file, seconds=tuple(joined_ranges(file.seconds, share))) for file in self.files]
             self._ranges = MAX_RANGES * 2
+        self._bursts += sum(len(file.warnings) for file in files)
+        if self._bursts >= MAX_BURSTS * 3:
+            share = fair_share((len(file.warnings) for file in self.files), MAX_BURSTS)
+            self.files = [replace(file, warnings=tuple(condensed(file.warnings, share))) for file in self.files]
+            self._bursts = MAX_BURSTS
 
 
 def _open(path: Path) -> IO[bytes]:

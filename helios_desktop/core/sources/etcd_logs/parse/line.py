@@ -41,6 +41,33 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
         return self.span_ns[1] if self.span_ns else self.at_ns
 
 
+class Burst(Struct, gc=False):
+    """Similar warnings or errors in close succession, without secrets. Times are in seconds since the epoch.
+
+    member, peer: who wrote them, and whom they are about; "" if they do not say
+    worst_ns:     the longest duration that they report
+    is_last:      their member stopped after them
+    """
+
+    level: str
+    message: str
+    error: str
+    member: str
+    peer: str
+    first_number: int
+    last_number: int
+    first_s: float
+    last_s: float
+    count: int = 0
+    worst_ns: int = 0
+    is_last: bool = False
+
+    @property
+    def text(self) -> str:
+        """The message with its error."""
+        return f"{self.message}: {self.error}" if self.error else self.message
+
+
 class LogFile(Struct, frozen=True, gc=False):
     """One file, or one entry of an archive. It can contain the lines of several members, one after the other or mixed.
 
@@ -64,3 +91,4 @@ class LogFile(Struct, frozen=True, gc=False):
     remark: str = ""
     member_id: str = ""
     layout: str = ""
+    warnings: tuple[Burst, ...] = ()

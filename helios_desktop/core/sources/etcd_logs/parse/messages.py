@@ -27,7 +27,7 @@ def duration_ns(text: object) -> int:
     return round(total)
 
 
-def _badness(duration: Any) -> float:
+def rough_duration_ns(duration: Any) -> float:
     """Return about the same as `duration_ns`, but faster for the unit that floods have."""
     try:
         return float(duration[:-2]) * 1e6 if duration[-2:] == "ms" else duration_ns(duration)
@@ -49,7 +49,7 @@ def _flood(*same: str, worst: str = "") -> LineKind:
     names = ("local-member-id", *same)
 
     def rank(fields: Fields) -> tuple[object, float]:
-        return tuple(map(fields.get, names)), _badness(fields.get(worst)) if worst else 0
+        return tuple(map(fields.get, names)), rough_duration_ns(fields.get(worst)) if worst else 0
 
     return LineKind(rank)
 
@@ -63,7 +63,7 @@ def _rank_request(fields: Fields) -> tuple[object, float]:
     size = fields.get("response size", 0)
     if isinstance(size, int) and size >= LARGE_RESPONSE_BYTES:
         return (_client(fields.get("remote")),), size
-    return fields.get("response type"), _badness(fields.get("time spent"))
+    return fields.get("response type"), rough_duration_ns(fields.get("time spent"))
 
 
 def _rank_rejection(fields: Fields) -> tuple[object, float]:

@@ -25,6 +25,7 @@ from helios_desktop.core.sources.etcd_logs.parse.envelopes import (
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
 from helios_desktop.core.sources.etcd_logs.parse.messages import Fields, LineKind, kind_of, known_kind
 from helios_desktop.core.sources.etcd_logs.parse.redaction import kept_fields, scrubbed
+from helios_desktop.core.sources.etcd_logs.parse.tally import Tally
 from helios_desktop.core.sources.etcd_logs.parse.text_formats import (
     console_fields,
     cut_fields,
@@ -94,6 +95,7 @@ class _Writer:
     seconds: list[tuple[int, int]] = field(default_factory=list)
     windows: dict[LineKind, int] = field(default_factory=dict)
     remarks: set[str] = field(default_factory=set)
+    tally: Tally = field(default_factory=Tally)
     undated: list[tuple[int, str, Fields]] = field(default_factory=list)
 
 
@@ -174,6 +176,7 @@ class _Parser:
                 writer.unreadable,
                 " ".join(sorted(writer.remarks)),
                 layout=POD if pod or self._unwrapper.is_from_pod else layout_of(program),
+                warnings=tuple(writer.tally.bursts),
             )
             for (host, program), writer in writers
         ]
@@ -234,6 +237,8 @@ class _Parser:
                 self._begin_flood(key, _Flood(window, at_s, at_s, 1, badness, (self._number, at_s, fields)))
         if second != int(writer.at_s) and not writer.is_on_copy:
             self._add_second(writer, second)
+        if (level != "info" or "ts" not in fields) and not writer.is_on_copy:
+            writer.tally.add(self._number, at_s, fields, len(self._writers))
         writer.total += 1
         writer.at_s, writer.stamp = at_s, stamp
 
@@ -346,6 +351,7 @@ class _Parser:
             self._add_undated(writer)  # a start can fail before Raft has written a line
         if writer and writer.is_etcd and _FIRST_S < (at_s := _time_s(writer, stamp)) < _LAST_S:
             self._keep(writer, self._number, at_s, {"level": level, "msg": text})
+            writer.tally.add(self._number, at_s, {"level": level, "msg": text}, len(self._writers))
 
     def _writer_named(self, host: str, name: str) -> _Writer | None:
         """Return the writer that a unit or process belongs to, if there is no doubt."""

@@ -27,6 +27,7 @@ _REPLACEMENTS: Final = tuple(
     for pattern, replacement in (
         # The few texts of etcd in which a key or a user follows without quotes.
         (r"(?s)(keyIndex |existing key |existingMaxKey: |request to user ).*", rf"\1{_HIDDEN}"),
+        (r"(?s)((?:for|such) user:? |(?:user|token|password): |Key (?:not found|already exists) ).*", rf"\1{_HIDDEN}"),
         (r"://(?:(?!://)\S)*@", "://"),
         # The path of a discovery URL is its token.
         (r'(\bhttps?://[^\s/?#",]*)[/?#][^\s",]*', r"\1"),

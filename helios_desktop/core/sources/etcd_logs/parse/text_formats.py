@@ -129,7 +129,11 @@ def old_fields(text: str) -> dict[str, Any] | None:
         return None
     raft_time, raft_level, time, level, package = found.groups("")
     # The texts about authentication contain users and tokens.
-    message = "authentication" if package == "auth" else text[found.end() :].rstrip()
+    message = (
+        "authentication"
+        if package == "auth" and not text.endswith(" cryptographically signed")
+        else text[found.end() :].rstrip()
+    )
     fields = {"level": _LEVELS.get(level or raft_level, "info"), "ts": time or raft_time.replace("/", "-")}
     fields |= {"caller": f"{package or 'raft'}/", "msg": message}
     return fields if raft_time or package == "raft" else fields | (_translated(message) or {})

@@ -1,13 +1,12 @@
 """Requests that wait or fail are a fault of their own, unless another one explains them."""
 
-import re
 from collections.abc import Sequence
 
 import pytest
 
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd_logs.findings.requests import request_faults, request_remarks
+from helios_desktop.core.sources.etcd_logs.findings.requests import request_faults
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage, RaftStep
 from tests.core.sources.etcd_logs.real_logs import histories_of, real_lines
 from tests.core.sources.etcd_logs.said import ZERO_NS, member, said, seconds, start
@@ -71,33 +70,18 @@ def test_only_member_whose_writes_fail_probably_waits_for_its_disk() -> None:
     assert found(FAILING, voters="a") == [("probably disk_hangs", 100, 140)]
 
 
-def test_busy_cluster_has_only_remarks() -> None:
+def test_busy_cluster_has_no_fault() -> None:
     lines = [request(at_s, "400ms") for at_s in range(1, 900)]
     lines += [request(at_s, "1.5s", call="KV/Range") for at_s in range(5, 900, 5)]
     lines += [request(300, "30s", -1, "KV/Compact"), request(400, "60s", -1, "Lock/Lock")]
     lines += [rejected(at_s) for at_s in range(2, 900)]
     assert found(lines) == []
-    slowest, handshakes = request_remarks([member(*lines)], [])
-    assert "1.5" in slowest
-    assert "898" in handshakes
-    assert " UTC. " in handshakes
 
 
 def test_starts_of_a_real_kube_apiserver_are_no_fault() -> None:
     """It was started four times, and closed about 60 connections each time. etcd was killed once."""
     (history,) = histories_of(real_lines("kube-apiserver-restarts"))
     assert [fault.cause for fault in history.faults] == ["stopped"]
-
-
-def test_handshakes_have_the_time_at_which_most_of_them_failed() -> None:
-    (remark,) = request_remarks([member(rejected(1), *(rejected(200 + number / 10) for number in range(9)))], [])
-    assert re.match(r"The logs show 10 failed TLS handshakes on a, 9 of them at \S+ \S+:16:40 UTC", remark)
-
-
-def test_handshakes_that_fail_as_a_member_comes_back_need_no_remark() -> None:
-    own = member(rejected(1), *(rejected(140 + number / 100) for number in range(47)))
-    assert not list(request_remarks([own], [fault("stopped", "a")]))
-    assert list(request_remarks([own], [fault("stopped", "b")]))
 
 
 def test_cause_explains_the_requests_of_its_time() -> None:

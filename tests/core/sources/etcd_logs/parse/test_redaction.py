@@ -56,6 +56,10 @@ PLANTED = [
     f"2026-01-01 00:00:00.000000 E | auth: invalid user name {SECRET} for permission checking",
     f"2026-01-01 00:00:00.000000 E | etcdmain: member has registered with discovery service token(https://d/{SECRET}).",
     f"2026-01-01 00:00:00.000000 C | mvcc: cannot tombstone an existing key ({SECRET}): revision not found",
+    f"2026-01-01 00:00:00.000000 W | etcdserver/api/v2http: auth: incorrect password for user: {SECRET}",
+    f"2026-01-01 00:00:00.000000 W | pkg/flags: unrecognized environment variable ETCD_PW={SECRET}",
+    f"2026-01-01 00:00:00.000000 W | auth: invalid auth token: {SECRET}",
+    written(f"cannot get {KEY}", 0, "warn", {"error": f"Get {URL}: refused"}),
     f"panic: store.keyindex: unexpected get on empty keyIndex {SECRET}",
     (
         f'2026-01-01 00:00:09.000000 W | etcdserver: request "put:<key:\\"{KEY}\\" value:\\"{SECRET}\\" >" with result '

@@ -1,0 +1,54 @@
+"""The warnings and errors in logs that no incident explains, as recordings keep them and users read them. Pure."""
+
+from collections.abc import Callable, Mapping
+from typing import Annotated, Final
+
+import msgspec
+
+from helios_desktop.core.model.formatting import count_text, duration_text
+from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_desktop.core.system.terminal import printable
+
+WARNINGS_TITLE: Final = "Warnings and errors that no incident explains"
+WARNING_COLUMNS: Final = ("Member", "Level", "Count", "Worst", "First", "Last", "Message")
+MAX_WARNINGS: Final = 100
+_Amount = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
+
+
+class LogWarning(msgspec.Struct, frozen=True, gc=False):
+    """Similar lines of one member, with the text of the worst one.
+
+    member:   "" if it is unknown
+    worst_ns: the longest duration that they report; 0 if they report none
+    """
+
+    member: str
+    level: str
+    message: str
+    count: _Amount
+    first_ns: _Amount
+    last_ns: _Amount
+    worst_ns: _Amount
+
+    def cells(self, time_text: Callable[[int], str]) -> tuple[str, ...]:
+        """Return a printable text for each of `WARNING_COLUMNS`."""
+        member, level, message = map(printable, (self.member or "unknown", self.level, self.message))
+        worst = duration_text(self.worst_ns) if self.worst_ns else ""
+        return member, level, count_text(self.count), worst, time_text(self.first_ns), time_text(self.last_ns), message
+
+    def line(self, time_text: Callable[[int], str]) -> str:
+        """Return the same on one line."""
+        member, level, _count, worst, first, last, message = self.cells(time_text)
+        facts = count_text(self.count, "time"), worst and f"up to {worst}", " to ".join(dict.fromkeys((first, last)))
+        return f"{member} {level}: {message} ({', '.join(filter(None, facts))})"
+
+
+def read_warnings(
+    meta: Mapping[str, str], since_ns: int | None = None, until_ns: int | None = None
+) -> list[LogWarning]:
+    """Return the warnings in a recording's `meta` that overlap a time range; none if they are damaged."""
+    try:
+        stored = msgspec.json.decode(meta.get("warnings", "[]"), type=list[LogWarning])[:MAX_WARNINGS]
+    except DECODE_ERRORS:
+        return []
+    return [row for row in stored if row.last_ns >= (since_ns or 0) and (until_ns is None or row.first_ns < until_ns)]

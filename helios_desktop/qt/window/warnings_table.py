@@ -1,0 +1,38 @@
+"""The table of the warnings in logs that no incident explains. It is hidden if there are none."""
+
+from PySide6.QtWidgets import QHeaderView, QTreeWidget, QTreeWidgetItem, QVBoxLayout, QWidget
+
+from helios_desktop.core.model.formatting import clock_style, row_time_text
+from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE
+from helios_desktop.qt.style.measures import MARGIN
+from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.labels import make_label, plain_tip
+
+
+class WarningsTable(QWidget):
+    """Follows the source of the view."""
+
+    def __init__(self, view: ViewContext) -> None:
+        super().__init__()
+        self._view = view
+        self.table = QTreeWidget(rootIsDecorated=False)
+        self.table.setAccessibleName(WARNINGS_TITLE)
+        self.table.setHeaderLabels(WARNING_COLUMNS)
+        self.table.header().setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
+        column = QVBoxLayout(self)
+        column.setContentsMargins(MARGIN, 0, MARGIN, 0)
+        column.addWidget(make_label(WARNINGS_TITLE, kind="heading"))
+        column.addWidget(self.table)
+        self.hide()
+        view.source_changed.connect(self._fill)
+        view.appearance_changed.connect(self._fill)
+
+    def _fill(self) -> None:
+        source, style = self._view.source, clock_style(self._view.times)
+        warnings, end_ns = (source.warnings, source.last_ns) if isinstance(source, Replay) else ((), 0)
+        self.table.clear()
+        for warning in warnings:
+            cells = warning.cells(lambda at_ns: row_time_text(at_ns, end_ns, style))
+            QTreeWidgetItem(self.table, cells).setToolTip(len(cells) - 1, plain_tip(cells[-1]))
+        self.setVisible(bool(warnings))
