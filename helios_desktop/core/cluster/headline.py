@@ -30,6 +30,7 @@ _PARTIAL_LIST: Final = (
 )
 _METRICS_DUE_NS: Final = 8 * NS
 """A session has tried the usual ports by then."""
+NO_FAULT_LOGGED: Final = "No fault logged"
 
 
 class Summary(NamedTuple):
@@ -177,7 +178,7 @@ def _without_logged_problem(facts: Facts) -> Summary:
         return Summary(Health.UNKNOWN, "Unknown", f"{text} {facts.writes.text}")
     missing = [node for node in facts.members if node not in evidence.valid]
     unknown = [f"There is no log of {members_text(missing)} for this time."] if missing else []
-    return Summary(Health.UNKNOWN, "No fault logged", " ".join([f"{leader} is leader.", *unknown, facts.writes.text]))
+    return Summary(Health.UNKNOWN, NO_FAULT_LOGGED, " ".join([f"{leader} is leader.", *unknown, facts.writes.text]))
 
 
 def _doubt_about_clients(evidence: Evidence, node: str) -> str:

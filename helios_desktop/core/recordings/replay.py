@@ -178,7 +178,7 @@ class Replay:
         """Update the time range of a journal that is still being written."""
         span_ns = await self._read(self._reader.span_ns)
         if span_ns is not None:
-            self.first_ns, self.last_ns = span_ns[0], max(span_ns), read_warnings(reader.meta())
+            self.first_ns, self.last_ns = span_ns[0], max(span_ns)
 
     def play(self) -> None:
         """Advance the time at `speed` until `pause`, or until the end of the recording."""
@@ -274,7 +274,7 @@ async def open_replay(path: Path, config: ClusterConfig, at_ns: int | None = Non
         span_ns = _span_of(reader)
         # The first observation may have another number than 1, because retention deletes the oldest ones.
         position = position_at(reader, reader.seq_at(span_ns[0] if at_ns is None else max(span_ns[0], at_ns)))
-        return reader, position, span_ns[0], max(span_ns)
+        return reader, position, span_ns[0], max(span_ns), read_warnings(reader.meta())
 
     with ExitStack() as on_failure:  # this task can also be cancelled after `load` has succeeded
         reader, position, first_ns, last_ns, warnings = await in_thread(load)

@@ -7,7 +7,7 @@ from PySide6.QtCore import Signal
 from PySide6.QtGui import QFont, QResizeEvent
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QWidget
 
-from helios_desktop.core.cluster.headline import headline_since_ns
+from helios_desktop.core.cluster.headline import NO_FAULT_LOGGED, headline_since_ns
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, assess
@@ -19,6 +19,7 @@ from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of, opened_recording
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
@@ -165,6 +166,8 @@ class Header(QFrame):
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
         headline = Headline("", "", "") if view.is_past_incident else headline_of(view.state, health, problem, now_ns)
+        if headline.text == NO_FAULT_LOGGED and isinstance(source, Replay) and source.warnings:
+            headline = headline._replace(text="No incident at this time, but the logs have warnings", duration="")
         if view.is_paused and not self._is_past:  # an old verdict must not look current
             headline = headline._replace(duration=f"at {time_text(now_ns, view.times)}, paused")
         level = Health.HEALTHY if health.is_partial else health.level  # a single gateway is no reason for alarm

@@ -1,13 +1,16 @@
 """The table of the warnings in logs that no incident explains. It is hidden if there are none."""
 
-from PySide6.QtWidgets import QHeaderView, QTreeWidget, QTreeWidgetItem, QVBoxLayout, QWidget
+from PySide6.QtCore import Qt
+from PySide6.QtGui import QStandardItem, QStandardItemModel
+from PySide6.QtWidgets import QHeaderView, QVBoxLayout, QWidget
 
 from helios_desktop.core.model.formatting import clock_style, row_time_text
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_TITLE
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
-from helios_desktop.qt.widgets.labels import make_label, plain_tip
+from helios_desktop.qt.widgets.dialogs import DialogTable
+from helios_desktop.qt.widgets.labels import make_label
 
 
 class WarningsTable(QWidget):
@@ -16,10 +19,16 @@ class WarningsTable(QWidget):
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
         self._view = view
-        self.table = QTreeWidget(rootIsDecorated=False)
-        self.table.setAccessibleName(WARNINGS_TITLE)
-        self.table.setHeaderLabels(WARNING_COLUMNS)
-        self.table.header().setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
+        self._model = QStandardItemModel(self)
+        self._model.setHorizontalHeaderLabels(WARNING_COLUMNS)
+        self.table = DialogTable(self._model, WARNINGS_TITLE)
+        self.table.setEditTriggers(DialogTable.EditTrigger.NoEditTriggers)
+        self.table.setWordWrap(True)  # the cause is at the end of a message
+        header = self.table.horizontalHeader()
+        header.setDefaultAlignment(Qt.AlignmentFlag.AlignLeft)
+        header.setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
+        header.setSectionResizeMode(len(WARNING_COLUMNS) - 1, QHeaderView.ResizeMode.Stretch)
+        self.table.verticalHeader().setSectionResizeMode(QHeaderView.ResizeMode.ResizeToContents)
         column = QVBoxLayout(self)
         column.setContentsMargins(MARGIN, 0, MARGIN, 0)
         column.addWidget(make_label(WARNINGS_TITLE, kind="heading"))
@@ -31,8 +40,8 @@ class WarningsTable(QWidget):
     def _fill(self) -> None:
         source, style = self._view.source, clock_style(self._view.times)
         warnings, end_ns = (source.warnings, source.last_ns) if isinstance(source, Replay) else ((), 0)
-        self.table.clear()
+        self._model.setRowCount(0)
         for warning in warnings:
             cells = warning.cells(lambda at_ns: row_time_text(at_ns, end_ns, style))
-            QTreeWidgetItem(self.table, cells).setToolTip(len(cells) - 1, plain_tip(cells[-1]))
+            self._model.appendRow([QStandardItem(cell) for cell in cells])
         self.setVisible(bool(warnings))
