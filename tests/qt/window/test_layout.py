@@ -63,7 +63,8 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
     qtbot.addWidget(window)
     window.show_monitor(live.monitor)
     window.show()
-    graphs, timeline = window.panels.charts.parentWidget(), window.panels.timeline.parentWidget()
+    graphs, splitter = window.panels.charts.parentWidget(), window.panels.timeline.parentWidget()
+    timeline = splitter and splitter.parentWidget()
     assert graphs is not None
     assert timeline is not None
     window.resize(2_560, 1_000)
