@@ -140,7 +140,15 @@ def row_line(row: TimelineRow, file_format: Format, zone: tzinfo | None) -> str:
     said = {"type": row.type, "severity": row.severity.name.lower(), "summary": plain_numbers(row.counted_text)}
     at = format_timestamp(row.at_ns)
     bare = {"node": None, "timestamp": at, "received_at": at, "reported_by": "", "data": None, "derived": True}
-    return json_line({**(event_record(event) if event else bare), **said})
+    return json_line({**(event_record(event) if event else bare), **said, **_time_and_nodes(row)})
+
+
+def _time_and_nodes(row: TimelineRow) -> dict[str, object]:
+    """Return the keys in which a row differs from its event: an incident has its start, but its latest event."""
+    keys: dict[str, object] = {"nodes": row.nodes} if len(row.nodes) > 1 else {}
+    if row.event is not None and row.at_ns != row.event.at_ns:
+        keys["timestamp"] = format_timestamp(row.at_ns)
+    return keys
 
 
 def _line_blocks(reader: SourceReader, request: ExportRequest) -> Iterator[list[str]]:
@@ -200,7 +208,12 @@ def log_line(row: TimelineRow, zone: tzinfo | None) -> str:
     """
     event = row.event
     message = _logged_message(event) if event else {"type": row.type, "severity": row.severity.name.lower()}
-    added = {"summary": plain_numbers(row.text), "node": event and event.node, "earlier": row.earlier}
+    added = {
+        "summary": plain_numbers(row.text),
+        "node": event and event.node,
+        "earlier": row.earlier,
+        **_time_and_nodes(row),
+    }
     text = _encode_sorted(message | {key: value for key, value in added.items() if value}).decode()
     escaped = _GO_ESCAPED.sub(lambda match: _GO_ESCAPES[match[0]], text)
     return f"{_datetime(row.at_ns, zone):%Y/%m/%d %H:%M:%S} {escaped}\n"

@@ -267,6 +267,14 @@ def latency_variants(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     ]
 
 
+def latency_order(key: str) -> tuple[bool, str, int]:
+    """Return the sort key of a latency graph: by RPC, AppendEntries first, and then from minimum to maximum."""
+    variant = {LATENCY: ":p99", MEDIAN_LATENCY: ":p50"}.get(key, key.removeprefix(LATENCY_VARIANT))
+    rpc, _, stat = variant.rpartition(":")
+    stats = ("min", "avg", "p50", "p90", "p99", "max")
+    return (False, rpc, stats.index(stat)) if stat in stats else (True, "", 0)
+
+
 def measured_graphs(keys: Collection[SeriesKey]) -> list[GraphDefinition]:
     """Return the graphs that rules declare, as far as the members report their values."""
     known = {key.name for key in keys if key.kind == "measured"}

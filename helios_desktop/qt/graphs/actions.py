@@ -10,6 +10,7 @@ from PySide6.QtGui import QCursor, QGuiApplication, QImage, QKeySequence, QPixma
 from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox, QPushButton, QWidget
 
 from helios_desktop.core.export.csv_columns import table_line
+from helios_desktop.core.graphs.definitions import latency_order
 from helios_desktop.core.graphs.graph import GraphRow
 from helios_desktop.core.model.formatting import (
     TimeStyle,
@@ -191,7 +192,7 @@ class GraphActions:
 
     def _add_latencies(self, menu: QMenu, current: str) -> None:
         panel = self._panel
-        for key, title in panel.selection.titles.items():
+        for key, title in sorted(panel.selection.titles.items(), key=lambda item: latency_order(item[0])):
             if panel.selection.graphs[key].definition.topic is Topic.LATENCY:
                 keys = [key if shown == current else shown for shown in panel.shown_keys]
                 action = menu.addAction(title.replace("&", "&&"), partial(panel.show_graphs, keys))
@@ -241,9 +242,9 @@ class GraphActions:
         QGuiApplication.clipboard().setText(self._table_text(graph, "\t"))
 
     def _table_text(self, graph: GraphRow, separator: str) -> str:
-        times = clock_style(self._panel.view.times)
+        times, title = clock_style(self._panel.view.times), graph.definition.full_title
         unit = f" ({graph.definition.quantity.unit})" if graph.definition.quantity.unit else ""
-        table = table_of((at_s, name + unit, repr(value)) for at_s, name, value in graph.values())
+        table = table_of((at_s, f"{title} {name}{unit}", repr(value)) for at_s, name, value in graph.values())
         lines = [table_line(map(plain_numbers, ("Time", *table.columns)), separator)]
         for at_s, texts in table.rows:
             # Each row has its offset, because the clocks can change within the range.
@@ -260,6 +261,7 @@ class GraphActions:
         from helios_desktop.qt.graphs.picture import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import
 
         panel, view = self._panel, self._panel.view
+        panel.point(None)  # the picture has no pointer to explain another value
         times = clock_style(view.times)
         first, last = (date_time_text(at_ns, times) for at_ns in panel.visible_ns())
         name = "" if view.source is None else view.source.config.name

@@ -125,10 +125,17 @@ class GraphCanvas(QWidget):
 
         It lasts until the next call, also through the jumps of a replay.
         """
+        if focus is not None and (self.focus is None or self.focus.incident.key != focus.incident.key):
+            self._show_all_lines()  # a hidden line may be the one that explains it
         had_range, self.focus = self.focus and self.focus.range_ns, focus
         if had_range or (focus and focus.range_ns):
             self._select_focus()
         self.heights_changed.emit()
+
+    def _show_all_lines(self, except_in: Sequence[GraphRow] = ()) -> None:
+        for graph in self.selection.graphs.values():
+            if graph not in except_in:
+                graph.isolated = None
 
     def _select_focus(self) -> None:
         if self.focus is None or self.focus.range_ns is None:
@@ -349,6 +356,7 @@ class GraphCanvas(QWidget):
         self.marks = list(self._find_markers(periods, view.theme))
         self.data = self._visible_data(periods)
         self._look = self._look_of(periods)
+        self._show_all_lines(except_in=self._wanted)
         explained: set[str] = set()
         for graph in self.graphs:
             graph.update(self.data)

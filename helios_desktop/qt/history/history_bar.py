@@ -37,7 +37,7 @@ from helios_desktop.qt.widgets.labels import plain_tip
 MIN_VIEW_NS: Final = 60 * NS
 """The range that is shown of a new recording."""
 MAX_GRAPH_RANGES: Final = 24
-"""The visible range is at most this multiple of that of the graphs, until the user zooms."""
+"""The visible range is at most this multiple of that of the graphs, unless it needs more to include theirs."""
 ZOOM: Final = 1.5
 _STEP: Final = 0.01
 _PAGE: Final = 0.1
@@ -134,14 +134,16 @@ class HistoryBar(QWidget):
 
     @property
     def shown_range(self) -> Range:
-        """The visible range: as the user zoomed, or a multiple of the range of the graphs."""
+        """The visible range: as the user zoomed, or a multiple of the range of the graphs that includes it."""
         if self._zoom is not None:
             return self._zoom
         first_ns, last_ns = self.whole
         since_ns, until_ns = self._graph_range()
         graphs_ns = max(1, until_ns - since_ns)
+        now_ns = self._view.now_ns if self._view.is_replay else last_ns
+        needed = 2 * max(now_ns - since_ns, until_ns - now_ns) // graphs_ns + 1
         # Whole ranges of the graphs, so that the scale of a short recording does not change all the time.
-        times = min(MAX_GRAPH_RANGES, -((first_ns - last_ns) // graphs_ns))
+        times = min(max(MAX_GRAPH_RANGES, needed), -((first_ns - last_ns) // graphs_ns))
         length_ns = max(MIN_VIEW_NS, times * graphs_ns)
         if self._view.is_replay:
             length_ns = min(length_ns, last_ns - first_ns)

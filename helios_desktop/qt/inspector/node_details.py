@@ -270,8 +270,7 @@ class NodeDetails(DetailsPage):
         )
 
     def _uptime(self, node: NodeState) -> str:
-        observer = observers_by_node(self._view.state.observers.values()).get(node.id)
-        return uptime_value(node, observer, self._view.now_ns, is_old=node.is_stale).text if observer else UNKNOWN
+        return uptime_value(node, self._view.state, self._view.now_ns, is_old=node.is_stale).text
 
     def _storage_values(self) -> Iterator[tuple[str, Callable[[NodeState], str]]]:
         """Yield what members report about their disks, databases and certificates, if they do."""

@@ -155,6 +155,8 @@ class IncidentModel(QAbstractItemModel):
         """Whether older events could match the filter, but are neither listed nor counted."""
         if self._tab is Tab.ALL:
             return len(self.entries) >= MAX_MESSAGES
+        if self._past.may_lack(self._filter):
+            return True
         # Routine changes are the most frequent ones, but are never inside an incident.
         hidden = self._filter.hidden_types | (ROUTINE_TYPES if self._tab is Tab.INCIDENTS else frozenset())
         return self._filter != EventFilter() and self._changes.may_lack(replace(self._filter, hidden_types=hidden))

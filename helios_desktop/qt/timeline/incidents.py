@@ -34,11 +34,10 @@ from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import TOPIC_NAMES
 from helios_desktop.core.recordings.recorded_incidents import read_final_rows
-from helios_desktop.qt.timeline.changes import ChangeIndex, ChangeKind, Periods, read_changes
+from helios_desktop.qt.timeline.changes import MAX_KEPT, ChangeIndex, ChangeKind, Periods, read_changes
 from helios_desktop.qt.wording.event_text import incident_symbol
 
 LISTED: Final = EventFilter(types=INCIDENT_TYPES | {"monitor_suspended", "subscription"})
-_MAX_LISTED: Final = 2_000
 MAX_LINES: Final = 200
 """Events that are read for the lines below one row."""
 LEAD_NS: Final = 12 * NS
@@ -62,6 +61,11 @@ class JournalHistory:
     started_ns: int | None = None
     gaps: Sequence[tuple[int, int]] = ()
     changes: ChangeIndex = field(default_factory=ChangeIndex)
+
+    def may_lack(self, chosen: EventFilter) -> bool:
+        """Return whether events before the oldest one that was read could match the types and times of a filter."""
+        is_cut = len(self.events) >= MAX_KEPT and self.events[0][1].at_ns >= (chosen.since_ns or 0)
+        return is_cut and any(map(chosen.matches_type, LISTED.types or ()))
 
 
 @dataclass
@@ -124,7 +128,7 @@ class Entry:
 
 def read_history(reader: JournalReader, before: int) -> JournalHistory:
     """Return what the list needs of all events below a number. Runs in the worker's thread."""
-    numbers = Search(reader, LISTED).older(before, _MAX_LISTED).numbers.tolist()
+    numbers = Search(reader, LISTED).older(before, MAX_KEPT).numbers.tolist()
     events = [(number, event) for number in numbers if (event := reader.event(number)) is not None]
     runs = reader.runs()
     gaps = [(gap.since_ns, gap.until_ns) for gap in reader.gaps()]

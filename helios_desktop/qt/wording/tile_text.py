@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 
+from helios_desktop.core.cluster.health.leader import is_reported_stopped
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.model.formatting import (
@@ -14,7 +15,7 @@ from helios_desktop.core.model.formatting import (
     size_text,
     time_text,
 )
-from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth, Reachability
+from helios_desktop.core.model.health import LOST, ClusterHealth, Health, MemberHealth, Reachability
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.short_names import short_names
@@ -91,12 +92,16 @@ def tiles_of(state: ClusterState, health: ClusterHealth, now_ns: int, times: Tim
     return [tile._replace(cause_parts=tuple(map(names.shorten, tile.cause_parts))) for tile in tiles]
 
 
-def _last_role(member: MemberHealth, state: ClusterState) -> Role:
-    """Return the current role, or the last one that was known if nothing is known about the member now."""
-    if member.role is not Role.UNKNOWN or member.reachability is not Reachability.UNKNOWN:
-        return member.role
-    roles = (span.role for span in reversed(state.role_spans.get(member.id, ())))
-    return next((role for role in roles if role is not Role.UNKNOWN), None) or Role.UNKNOWN
+def _last_known(member: MemberHealth, state: ClusterState) -> tuple[Role, str]:
+    """Return the last known role of a member, and its state in words. A member that was lost had no role."""
+    for span in reversed(state.role_spans.get(member.id, ())):
+        if span.role is None:
+            break
+        if span.reachability in LOST:
+            return Role.UNKNOWN, f"was {span.reachability.value}"
+        if span.role is not Role.UNKNOWN:
+            return span.role, f"was {span.role.value}"
+    return Role.UNKNOWN, "Unknown"
 
 
 def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Tile:
@@ -113,7 +118,7 @@ def _with_finding(tile: Tile, member: MemberHealth, health: ClusterHealth) -> Ti
 
 
 def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_ns: int, times: TimeStyle) -> Tile:
-    node, role = state.nodes[member.id], _last_role(member, state)
+    node, role = state.nodes[member.id], member.role
     if member.is_lost:
         word = member.lost_text
         cause = "" if member.label == word else member.label[:1].lower() + member.label[1:]
@@ -122,6 +127,7 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         known = tuple(value for value in last if not value.is_off) if node.term is not None else ()
         return Tile(node.id, "cross", word, values=known, cause_parts=_parts(since), is_lost=True)
     is_past = member.role is Role.UNKNOWN and member.reachability is Reachability.UNKNOWN
+    role, was = _last_known(member, state) if is_past else (role, "")
     values = tuple(_values(node, state, role, now_ns, is_past=is_past))
     is_old = (is_past or node.is_stale) and off_since_ns(state, Topic.STATUS) is None
     parts: tuple[str, ...] = ()
@@ -129,7 +135,6 @@ def _tile(member: MemberHealth, state: ClusterState, health: ClusterHealth, now_
         values, parts = (), _parts("Not monitored", node.address)
     age = f"{age_text(now_ns - node.reported_ns)} ago" if is_old and node.reported_ns is not None else ""
     if is_past:
-        was = "Unknown" if role is Role.UNKNOWN else f"was {role.value}"
         symbol = {Role.LEADER: "star_outline", Role.FOLLOWER: "dot_outline"}.get(role, "question")
         return Tile(node.id, symbol, was, age, values, parts, is_past=True, role=role)
     since = _since_text(health.leader_since_ns, now_ns, times) if role is Role.LEADER else ""
@@ -152,7 +157,7 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
             is_lag_old = is_past or now_ns - (node.lag_ns or 0) > observer.stale_after_ns
             brief = "" if node.lag is None else f"lag {count_text(node.lag)}"
             yield TileValue("Lag", _count(node.lag), is_lag_old, brief=brief)
-    uptime = uptime_value(node, observer, now_ns, is_old=is_old)
+    uptime = uptime_value(node, state, now_ns, is_old=is_old)
     if any(observer.capabilities.has_topics for observer in state.observers.values()):
         snapshot = TileValue("Last snapshot", _snapshot_text(observer, now_ns), is_old)
         for topic, value in ((Topic.UPTIME, uptime), (Topic.SNAPSHOT, snapshot)):
@@ -168,10 +173,11 @@ def _values(node: NodeState, state: ClusterState, role: Role, now_ns: int, *, is
         yield TileValue("Version", report.status.value.version, is_old)
 
 
-def uptime_value(node: NodeState, observer: ObserverState, now_ns: int, *, is_old: bool) -> TileValue:
-    """Return the uptime, which counts on from the last report unless that is old."""
-    reported = observer.report.uptime
-    if reported is None or node.uptime_ns is None:
+def uptime_value(node: NodeState, state: ClusterState, now_ns: int, *, is_old: bool) -> TileValue:
+    """Return the uptime, which counts on from the last report unless that is old. A stopped node has none."""
+    observer = observers_by_node(state.observers.values()).get(node.id) or ObserverState(node.id)
+    reported, member = observer.report.uptime, state.health.members.get(node.id) or MemberHealth(node.id)
+    if reported is None or node.uptime_ns is None or member.is_stopped or is_reported_stopped(observer):
         return TileValue("Uptime", UNKNOWN)
     # A gateway that pushes changes would report a new uptime (guide, "Uptime Update").
     is_pushed = observer.capabilities.has_topics and observer.capabilities.pushes_changes

@@ -13,7 +13,7 @@ import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
 from PySide6.QtGui import QAction, QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication, QFileDialog
+from PySide6.QtWidgets import QApplication, QFileDialog, QMenu
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
@@ -34,6 +34,7 @@ from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
+from tests.core.cluster.incidents.builders import incident_of
 from tests.qt.graphs.driver import NBSP, drawn, graph, labels, latency_report, place, reading, run
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
@@ -311,11 +312,12 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
     view.show(live.monitor)
     menu = actions.menu(graph(panel))
     with (
-        mock.patch.object(GraphRow, "values", return_value=[(1.0, "\N{MINUS SIGN}1+ü", 2.0)]),
+        mock.patch.object(GraphRow, "values", return_value=[(1.0, "node2", 2.0)]),
+        mock.patch.object(type(graph(panel).definition), "full_title", "\N{MINUS SIGN}1+ü"),
         mock.patch.object(actions, "_ask_path") as save,
     ):
         next(action for action in menu.actions() if action.text() == "Save as CSV…").trigger()
-    assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime,'-1+ü (ms)"
+    assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime,'-1+ü node2 (ms)"
 
 
 def test_graph_is_copied_as_data_and_as_picture(
@@ -325,7 +327,7 @@ def test_graph_is_copied_as_data_and_as_picture(
     view.show(live.monitor)
     actions.copy_data(graph(panel))
     lines = QGuiApplication.clipboard().text().splitlines()
-    assert lines[0] == "Time\tnode2 (ms)\tnode3 (ms)"
+    assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)"
     assert lines[-1] == "2023-11-14 22:13:30.000+00:00\t4.0\t2.0"
     actions.copy_picture(graph(panel))
     picture, area = QGuiApplication.clipboard().image(), panel.area_of(graph(panel)).toRect()
@@ -529,7 +531,7 @@ def test_menu_enlarges_a_graph_and_chooses_its_statistic(
     assert drawn(panel).graphs[0].current["node2"] == 2
 
 
-@pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,node2 (ms)".encode("utf-8-sig")), ("picture", b"\x89PNG")])
+@pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
 def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes) -> None:
     run(live, 10)
     panel.view.show(live.monitor)
@@ -608,3 +610,36 @@ def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: Q
     assert paint.call_count == 1
     shown = panel.screen().grabWindow(panel.winId()).toImage()
     assert shown == panel.grab().toImage().convertToFormat(shown.format())
+
+
+def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: Story, actions: GraphActions) -> None:
+    run(live, 10)
+    run(live, 10, p99_ms=8.0)
+    panel.view.show(live.monitor)
+    expected = actions._picture(graph(panel))
+    panel.point((START_S + 5) * NS)
+    assert actions._picture(graph(panel)) == expected
+
+
+def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: GraphsPanel, live: Story) -> None:
+    run(live, 10)
+    panel.view.show(live.monitor)
+    graph(panel).isolated = "node2"
+    for key in ("median_latency", "latency"):
+        drawn(panel).show_graphs([key])
+    assert len(graph(panel).lines) == 2
+    focus = IncidentFocus(incident_of(subject="node3", cause="stopped", since_ns=live.now_ns), None, ("latency",))
+    for expected in (None, "node2"):  # the second call only updates the incident
+        graph(panel).isolated = "node2"
+        panel.show_incident(focus)
+        assert graph(panel).isolated == expected
+
+
+def test_statistics_are_ordered_by_rpc_and_size(panel: GraphsPanel, live: Story, actions: GraphActions) -> None:
+    for p99_ms in (30.0, 40.0):
+        run(live, 2)
+        latency_report(live, p99_ms, "request_vote")
+    panel.view.show(live.monitor)
+    (menu,) = actions.menu(graph(panel)).findChildren(QMenu)
+    expected = ["Median latency", "Latency p90", "Latency p99", "request_vote p50", "Other RPCs p99"]
+    assert [action.text() for action in menu.actions() if action.text() in expected] == expected

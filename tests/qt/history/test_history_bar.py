@@ -108,6 +108,13 @@ async def test_visible_range_is_a_multiple_of_the_range_of_the_graphs(bar: Histo
     assert until_ns - since_ns == MAX_GRAPH_RANGES * GRAPHS_NS
 
 
+async def test_visible_range_includes_a_short_selection_long_ago(bar: HistoryBar, recorded: Story) -> None:
+    selected = recorded.now_ns - 12 * NS, recorded.now_ns
+    recorded.now_s += 7 * 60
+    bar._graph_range = lambda: selected
+    assert bar.shown_range[0] < selected[0] < bar.shown_range[1] == recorded.now_ns
+
+
 async def test_bar_moves_only_after_a_reload(bar: HistoryBar, recorded: Story, until: Until) -> None:
     before = bar.scale
     recorded.now_s += 1

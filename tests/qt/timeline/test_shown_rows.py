@@ -23,16 +23,17 @@ from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, Nod
 from helios_desktop.core.model.formatting import plain_numbers
 from helios_desktop.core.model.incident import Outage, Votes
 from helios_desktop.core.model.messages import ServerError, StateChange
+from helios_desktop.core.model.timestamps import format_timestamp
 from helios_desktop.qt.timeline import row_delegate
 from helios_desktop.qt.timeline.change_search import READ_AT_ONCE, ChangeSearch
 from helios_desktop.qt.timeline.filter_text import parse_filter
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.messages import MAX_MESSAGES
 from helios_desktop.qt.widgets.writing_dialog import default_path
-from tests.qt.recorded import Recording
+from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
 from tests.qt.timeline.test_export_dialog import settled
-from tests.qt.timeline.test_incidents import NS, Incidents, event, incident, snapshot
+from tests.qt.timeline.test_incidents import CONFIG, NS, Incidents, event, incident, snapshot
 
 
 def choices(at_s: int, node: str) -> list[Event]:
@@ -264,3 +265,32 @@ async def test_long_search_does_not_block_the_window(
     assert (header.message.text(), timeline.panel._scopes()[0].is_complete) == ("searching…", False)
     await until(lambda: header.message.text() == "1 match")
     assert shown(timeline) == ["node1 reported an error: rare"]
+
+
+@pytest.mark.parametrize("file_format", [Format.EVENTS, Format.LOG])
+def test_exported_incident_has_the_time_and_the_nodes_shown(qtbot: QtBot, file_format: Format) -> None:
+    timeline, ended = Incidents(qtbot), incident(10, "node1", until_s=60)
+    timeline.add(replace(ended, body=replace(ended.body, new_leader="node2")))
+    row = timeline.panel.incident_list.rows()[0]
+    line = row_line(row, file_format, None)
+    record = json.loads(line[line.index("{") :])
+    assert row.at_ns < ended.at_ns
+    assert (record["timestamp"], record["nodes"]) == (format_timestamp(row.at_ns), ["node1", "node2"])
+
+
+async def test_timeline_says_that_older_incidents_were_not_read(
+    qtbot: QtBot, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.qt.timeline.incidents.MAX_KEPT", 2)
+    timeline, recording = Incidents(qtbot), Recording(tmp_path / "a.journal")
+    events = [incident(at_s, until_s=at_s + 5) for at_s in (10, 30, 50)]
+    recording.add(replace(ended, evidence=(ended.observation,)) for ended in events)
+    recording.close()
+    timeline.view.show(Recorded(CONFIG, recording.path, EventLog(start=4)))
+    timeline.panel.show_source()
+    await until(lambda: timeline.model.total == 2)
+    assert "newest only" in timeline.panel.header.message.text()
+    for unaffected in (parse_filter("type:snapshot"), replace(parse_filter(""), since_ns=events[-1].at_ns)):
+        timeline.panel.header.choose(unaffected)
+        assert timeline.panel._scopes()[0].is_complete
+    timeline.panel.close_files()

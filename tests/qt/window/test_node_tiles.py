@@ -60,6 +60,16 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     assert first.tile.values[0].text.isdigit()
     assert first.tile.values[0].is_old
     assert (second.tile.state, "since" in second.tile.note) == ("Leader", True)
+    assert ("Uptime —" in first.tile.text) is (fault is Stop)
+    for node in nodes.tiles:
+        made.story.sent_subscribe(node, frozenset())
+    for _second in range(42):
+        made.story.now_s += 1
+        made.story.tick()
+    view.show(made.story.monitor)
+    nodes.refresh()
+    assert first.tile.state == ("was unreachable" if fault is Stop else "was partitioned")
+    assert second.tile.state == "was leader"
 
 
 def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, view: ViewContext, live: Story) -> None:

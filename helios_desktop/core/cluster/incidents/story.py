@@ -362,7 +362,7 @@ def _marks(incident: Incident, parts: Sequence[Part]) -> tuple[TimelineMark, ...
 
 
 def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[EvidenceLine, ...]:
-    """Return the clues for the faults first. The clues of other effects are left out, because the impact has them."""
+    """Return the most relevant clues, oldest first. Those of other effects are left out: the impact has them."""
     causes = {fault.cause for fault in incident.faults}
     symptoms = {symptom for cause in causes & RULES.keys() for symptom in RULES[cause].explains}
     kinds = {(clue.kind, clue.node) for clue in incident.clues}
@@ -384,7 +384,7 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
     alike: dict[str, list[Clue]] = {}
     for clue in sorted((clue for clue in incident.clues if clue.text and is_shown(clue)), key=order):
         alike.setdefault(clue.text.removeprefix(clue.node), []).append(clue)
-    lines: list[EvidenceLine] = []
+    lines: list[tuple[int, EvidenceLine]] = []
     for first, *others in alike.values():
         at_ns = first.at_ns if first.message is None else first.message.received_ns
         what, stop, more = f"{time_text(at_ns, zone)}: {first.text}".partition(". ")
@@ -392,12 +392,14 @@ def _evidence(incident: Incident, state: ClusterState, zone: Zone) -> tuple[Evid
             is_together = all(abs(clue.at_ns - first.at_ns) < TOGETHER_NS for clue in others)
             when = "" if is_together else ", at another time"
             more = f"{more} The same applies to {members_text(names)}{when}.".lstrip()
-        more = "" if any(line.more == more for line in lines) else more
         quote = "" if first.message is None else log_line_text(first.message, state.names_by_id)
         line = EvidenceLine(what + stop.strip(), more, _source(first.message, state), first.message, quote)
-        if not (line.quote and any(evidence_line.source == line.source for evidence_line in lines)):
-            lines.append(line)
-    return tuple(lines[: MAX_EVIDENCE + len(causes) - 1])
+        if not (line.quote and any(evidence_line.source == line.source for _at_ns, evidence_line in lines)):
+            lines.append((at_ns, line))
+    shown: list[EvidenceLine] = []
+    for _at_ns, line in sorted(lines[: MAX_EVIDENCE + len(causes) - 1], key=lambda item: item[0]):
+        shown.append(line._replace(more="") if any(earlier.more == line.more for earlier in shown) else line)
+    return tuple(shown)
 
 
 def _source(message: Observation | None, state: ClusterState) -> str:

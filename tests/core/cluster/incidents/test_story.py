@@ -48,6 +48,8 @@ def check_wording(story: IncidentStory) -> None:
     sentences = Counter(one.strip(". ") for text in texts for one in text.split(". ") if one.strip())
     assert [one for one, count in sentences.items() if count > 1 and not one.startswith(("The same", "Its up"))] == []
     assert story.why
+    times = [line.what.partition(": ")[0] for line in story.evidence]
+    assert times == sorted(times)
     assert not re.search(r"[{}]|None|  [a-z]+\.", " ".join(texts)), story.text
     assert [one.at_ns for one in story.marks] == sorted(one.at_ns for one in story.marks)
     assert all(story.range_ns[0] <= one.at_ns <= story.range_ns[1] for one in story.marks)
