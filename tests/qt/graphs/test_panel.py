@@ -636,8 +636,9 @@ def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: Grap
 
 
 def test_statistics_are_ordered_by_rpc_and_size(panel: GraphsPanel, live: Story, actions: GraphActions) -> None:
+    run(live, 5)
     for p99_ms in (30.0, 40.0):
-        run(live, 2)
+        live.now_s += 1
         latency_report(live, p99_ms, "request_vote")
     panel.view.show(live.monitor)
     (menu,) = actions.menu(graph(panel)).findChildren(QMenu)

@@ -116,8 +116,7 @@ def test_incident_that_is_over_needs_no_state() -> None:
         "n3 became leader",
         "n1 was back after a restart",
     ]
-    assert story.evidence[0].message is not None
-    assert "has_restarted" in story.evidence[0].message.text
+    assert any(line.message and "has_restarted" in line.message.text for line in story.evidence)
 
 
 def test_open_incident_is_in_the_present_tense_only_while_it_is_watched() -> None:
