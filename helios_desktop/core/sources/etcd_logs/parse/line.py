@@ -8,7 +8,7 @@ from msgspec import Struct
 class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
     """A line that matters, without its envelope, and without secrets.
 
-    file, number: where it is; the first line has the number 1
+    file, number: where it is; the first line has the number 1. In an export, the records are counted
     at_ns:        its time by the clock of its member
     level:        etcd's, or "systemd" for what systemd or the kernel says about its process. A panic or fatal error
                   of Go's runtime has the level "panic" and its first line as `msg` ("panic: …"). If the envelope
@@ -41,6 +41,33 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
         return self.span_ns[1] if self.span_ns else self.at_ns
 
 
+class Burst(Struct, gc=False):
+    """Similar warnings or errors in close succession, without secrets. Times are in seconds since the epoch.
+
+    member, peer: who wrote them, and whom they are about; "" if they do not say
+    worst_ns:     the longest duration that they report
+    is_last:      their member stopped after them
+    """
+
+    level: str
+    message: str
+    error: str
+    member: str
+    peer: str
+    first_number: int
+    last_number: int
+    first_s: float
+    last_s: float
+    count: int = 0
+    worst_ns: int = 0
+    is_last: bool = False
+
+    @property
+    def text(self) -> str:
+        """The message with its error."""
+        return f"{self.message}: {self.error}" if self.error else self.message
+
+
 class LogFile(Struct, frozen=True, gc=False):
     """One file, or one entry of an archive. It can contain the lines of several members, one after the other or mixed.
 
@@ -53,6 +80,7 @@ class LogFile(Struct, frozen=True, gc=False):
     remark:     sentences for the user about this file ("It is …"): why it was skipped, or what is uncertain in it
     member_id:  of the member that runs on its machine now, if that was asked
     layout:     the systemd unit that wrote it, or `POD`; "" if neither its envelope nor its path shows that
+    found:      what it has instead, if it is no log of etcd
     """
 
     name: str
@@ -64,3 +92,5 @@ class LogFile(Struct, frozen=True, gc=False):
     remark: str = ""
     member_id: str = ""
     layout: str = ""
+    found: str = "no content"
+    warnings: tuple[Burst, ...] = ()

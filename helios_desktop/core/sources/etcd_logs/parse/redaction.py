@@ -27,6 +27,7 @@ _REPLACEMENTS: Final = tuple(
     for pattern, replacement in (
         # The few texts of etcd in which a key or a user follows without quotes.
         (r"(?s)(keyIndex |existing key |existingMaxKey: |request to user ).*", rf"\1{_HIDDEN}"),
+        (r"(?s)((?:for|such) user:? |(?:user|token|password): |Key (?:not found|already exists) ).*", rf"\1{_HIDDEN}"),
         (r"://(?:(?!://)\S)*@", "://"),
         # The path of a discovery URL is its token.
         (r'(\bhttps?://[^\s/?#",]*)[/?#][^\s",]*', r"\1"),
@@ -56,8 +57,6 @@ def key_prefix(key: str) -> str:
 
 def scrubbed(text: str) -> str:
     """Return a text of bounded length on one line, without what could be a secret or control a terminal."""
-    if _PLAIN.fullmatch(text):
-        return text
     if len(text) > MAX_TEXT:
         # A word that is cut could no longer be recognised as a secret.
         text = text[: max(text.rfind(" ", 0, MAX_TEXT), text.rfind(",", 0, MAX_TEXT), 0)] + _HIDDEN
@@ -66,6 +65,8 @@ def scrubbed(text: str) -> str:
 
 @lru_cache(maxsize=4096)
 def _scrubbed(text: str) -> str:
+    if _PLAIN.fullmatch(text):
+        return text
     for pattern, replacement in _REPLACEMENTS:
         text = pattern.sub(replacement, text)
     return safe_text(text)
