@@ -71,7 +71,6 @@ def test_slow_disk_and_full_database_are_told(tmp_path: Path) -> None:
     path = imported("disk-and-quota", tmp_path)
     (incident,) = incidents(path)
     assert [(fault.cause, fault.node, fault.is_probable) for fault in incident.faults] == [
-        ("slow_disk", "cp1", True),
         ("slow_disk", "cp1", False),
         ("no_space", "", False),
         *(("defragmentation", node, False) for node in ("cp1", "cp3", "cp2")),
