@@ -120,9 +120,11 @@ def _judge_fault(whole: LogHistory, fault: LoggedFault, names: Mapping[str, str]
     causes = {fault.cause, *_VAGUER.get(fault.cause, ())}
     if fault.is_probable and fault.cause in _ALIKE:
         causes |= _ALIKE
-    if fault.is_probable and fault.cause in {"stopped", "unreachable"}:
-        causes.add("membership_change")  # a member that is being replaced or added does not run
     members = {names[name] for name in fault.members}
+    changes = " ".join(true.detail for true in whole.faults if true.cause == "membership_change")
+    unchanged = {member.name for member in whole.members if member.name not in changes}
+    if fault.is_probable and fault.cause in {"stopped", "unreachable"} and not members & unchanged:
+        causes.add("membership_change")  # a member that is being replaced or added does not run
     same = [true for true in whole.faults if true.cause in causes and members <= set(true.members or members)]
     if not same:
         return "wrong member or cause"

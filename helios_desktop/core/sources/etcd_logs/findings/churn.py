@@ -20,7 +20,7 @@ from helios_desktop.core.sources.etcd_logs.findings.stops import Downtime, Proce
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says
 from helios_desktop.core.sources.etcd_logs.timeline.leaders import ClusterPast, FaultTimes, Reign, in_series
-from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, Run
+from helios_desktop.core.sources.etcd_logs.timeline.members import Run
 
 
 def election_faults(
@@ -111,8 +111,8 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
         edits.setdefault((edit.says, edit.peer), edit)
     done = {}
     for (says, member), edit in edits.items():
-        started_ns = (past.next_sign_of_life(member, edit.at_ns) or NEVER) if says is Says.ADDED else edit.at_ns
-        done[edit.at_ns] = min(started_ns, edit.at_ns + PLANNED_NS)
+        started_ns = past.next_sign_of_life(member, edit.at_ns) if says is Says.ADDED else None
+        done[edit.at_ns] = min(started_ns or edit.at_ns, edit.at_ns + PLANNED_NS)
     for series in in_series(edits.values(), lambda entry, other: other.at_ns - done[entry.at_ns] <= CHANGE_PAUSE_NS):
         phrases: dict[str, list[str]] = {}
         for edit in series:
@@ -122,9 +122,8 @@ def membership_faults(past: ClusterPast) -> Iterator[LoggedFault]:
             )
         detail = ", ".join(f"{members_text(names)} {verb}" for verb, names in phrases.items())
         until_ns, lines = max(done[edit.at_ns] for edit in series), tuple(edit.line for edit in series[:5])
-        until = until_ns if until_ns <= past.end_ns else None
         yield LoggedFault(
-            "membership_change", (), series[0].at_ns, until, "The member list was changed.", lines, detail=detail
+            "membership_change", (), series[0].at_ns, until_ns, "The member list was changed.", lines, detail=detail
         )
 
 

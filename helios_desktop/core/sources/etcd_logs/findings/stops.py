@@ -121,7 +121,8 @@ class Stops:
         for pause in timeline.breaks:
             if closing := next((entry for entry in pause.errors if _CLOSED.search(error_of(entry))), None):
                 self._closings[pause.peer].append((closing, pause.until_ns))
-                if min(pause.until_ns, pause.run.last_ns) - closing.at_ns > _RECONNECT_NS:
+                # Without the level info, neither a new connection nor the observer's own shutdown is logged.
+                if pause.run.shows_raft and min(pause.until_ns, pause.run.last_ns) - closing.at_ns > _RECONNECT_NS:
                     self._lasting[pause.peer].append(closing)
         for entry in timeline.probes:
             self._probes[entry.peer].append(entry)
@@ -193,7 +194,8 @@ class Stops:
         if restart is None:
             return None
         start = restart.first
-        last_ns = max(run.last_ns, self._past.last_sign_of_life(member, start.at_ns - NS) - DELAY_NS)
+        seen_ns = self._past.last_sign_of_life(member, start.at_ns - NS) - DELAY_NS
+        last_ns = max(run.last_ns, seen_ns, timeline.log.last_written_ns(start.at_ns))
         closing = self._closing(member, last_ns, start.at_ns, DELAY_NS + slack_ns)
         if closing and not _REFUSED.search(error_of(closing)):
             at_ns = max(closing.at_ns, last_ns)

@@ -94,7 +94,9 @@ def test_text_format_of_3_4_shows_a_missing_snapshot_and_the_shutdown_of_a_peer(
     at = "2026-01-01 00:00:0"
     assert "damaged_database a" in found((0, f"{at}0.000000 C | etcdserver: recovering backend from snapshot error"))
     error = "failed to dial c3 on stream Message (peer c3 failed to find local node a1)"
-    assert found((0, f"{at}0.000000 E | rafthttp: {error}"), (3, f"{at}3.000000 I | mvcc: other")) == ["stopped c3"]
+    assert found(
+        (0, f"{at}0.000000 E | rafthttp: {error}"), (3, f"{at}3.000000 I | rafthttp: peer b2 became active")
+    ) == ["stopped c3"]
 
 
 @pytest.mark.parametrize(("span_s", "expected"), [(20, ["slow_disk"]), (7200, [])])
