@@ -5,7 +5,7 @@ import sys
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field, fields, replace
-from functools import wraps
+from functools import partial, wraps
 from pathlib import Path
 from typing import Any, Final
 from urllib.parse import unquote
@@ -103,7 +103,9 @@ async def open_cluster_config(source: GivenSource, *, allows_anonymous: bool = F
         async with demo_cluster(source.demo) as demo:
             yield demo.config()
     else:
-        config = await source.resolve(SavedClusters(), Secrets(), allows_anonymous=allows_anonymous)
+        secrets = Secrets()
+        secrets.say = partial(print_message, sys.stderr)
+        config = await source.resolve(SavedClusters(), secrets, allows_anonymous=allows_anonymous)
         if config.skips_verify:
             print_message(sys.stderr, f"Warning: {NOT_VERIFIED}")
         yield config

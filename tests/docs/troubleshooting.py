@@ -32,6 +32,7 @@ GROUPS: Final[dict[str, tuple[str, tuple[Cause, ...]]]] = {
             Cause.NO_RESPONSE,
             Cause.TLS,
             Cause.PROXY,
+            Cause.INTERCEPTED,
             Cause.NOT_FOUND,
             Cause.NOT_HELIOS,
             Cause.OTHER_CLUSTER,

@@ -69,7 +69,7 @@ def test_missing_admin_role(shell: Shell, gateway: str) -> None:
 def test_not_a_helios_server(shell: Shell, other_web_server: str) -> None:
     shell.environment = ADMIN
     done = shell.run("tail", other_web_server, "--user", "admin")
-    assert explain(Cause.NOT_HELIOS, "").sentence[:-1] in sentence_of(done, 3)
+    assert explain(Cause.INTERCEPTED, "").sentence[:-1] in sentence_of(done, 3)
 
 
 def test_wrong_path(shell: Shell, gateway: str) -> None:

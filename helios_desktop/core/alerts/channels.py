@@ -13,7 +13,7 @@ import time
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
 from enum import StrEnum
-from http.client import responses
+from http import HTTPStatus
 from pathlib import Path
 from subprocess import STDOUT
 from typing import Annotated, Final, cast
@@ -29,7 +29,7 @@ from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of
+from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name
 
@@ -210,7 +210,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
 
     from helios_desktop.core.sources.net.http import parse_retry_after  # noqa: PLC0415 - see above
     from helios_desktop.core.sources.net.network_errors import failure_of_request  # noqa: PLC0415 - see above
-    from helios_desktop.core.sources.net.proxies import proxy_of  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.net.proxies import proxy_of, through  # noqa: PLC0415 - see above
 
     try:
         url = URL(webhook)
@@ -228,7 +228,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
                 url,
                 data=body,
                 headers={"Content-Type": "application/json", "User-Agent": "helios-desktop"},
-                proxy=proxy,
+                proxy=proxy and proxy.url,
                 allow_redirects=False,
             ) as response,
         ):
@@ -238,8 +238,10 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     except (aiohttp.ClientError, OSError, UnicodeError) as error:
         failure = failure_of_request(error, address, proxy)
     else:
-        _check_status(address.host, status, retry_after_s)
-        return f"Delivered to {address.host}."
+        if proxy is None or status != HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
+            _check_status(address.host, status, retry_after_s, through(proxy))
+            return f"Delivered to {address.host}."
+        failure = proxy.refusal(status)
     message = failure.message("webhook")
     if failure.cause is Cause.TLS:
         advice = "Check the URL. If the certificate is from your own CA, set SSL_CERT_FILE to its file."
@@ -254,14 +256,15 @@ def _for_chat(text: str) -> str:
     return _CHAT_MARKUP.sub("\\g<0>\u200b", text).translate(_CHAT_ESCAPES)
 
 
-def _check_status(host: str, status: int, retry_after_s: float) -> None:
-    """Raise `DeliveryError` unless the HTTP status means success."""
+def _check_status(host: str, status: int, retry_after_s: float, route: str) -> None:
+    """Raise `DeliveryError` unless the HTTP status means success. `route` follows the status in the message."""
     if 200 <= status < 300:
         return
     # The body is not quoted, because it can repeat the URL.
-    answer = f"{status} {responses.get(status, '')}".rstrip()
+    answer = status_text(status) + route
     if 300 <= status < 400:
-        raise DeliveryError(f"{host} redirects to another address ({answer}).", "Use the URL of that address.")
+        advice = "Use the URL of that address. If it is the login of a proxy, ask for an exception for the webhook."
+        raise DeliveryError(f"{host} redirects to another address ({answer}).", advice)
     if status >= 500 or status in {_REQUEST_TIMEOUT, TOO_MANY_REQUESTS}:
         sentence = f"{host} cannot accept the notification now ({answer})."
         raise DeliveryError(sentence, "If this continues, check that server.", retry_after_s)

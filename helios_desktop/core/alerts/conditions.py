@@ -12,6 +12,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
 from helios_desktop.core.alerts.urgency import find_urgency, may_continue
+from helios_desktop.core.cluster.headline import tunnel_doubt
 from helios_desktop.core.cluster.health.lateness import news_since_ns
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
@@ -135,15 +136,15 @@ def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_
         last_ns = max(
             (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
         )
-        text = f"No data from any {missing[0].server}: the state of the cluster is unknown."
+        text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {tunnel_doubt(missing)}"
         # A power loss of all members looks just like this.
-        yield Condition("observer_lost", "", text, Severity.CRITICAL, last_ns)
+        yield Condition("observer_lost", "", text.rstrip(), Severity.CRITICAL, last_ns)
         return
     for observer in missing:
         if observer.node in nodes:
             continue  # the incident explains it
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-        text = f"No status from {observer.server} {name}."
+        text = f"No status from {observer.server} {name}. {tunnel_doubt([observer])}".rstrip()
         since_ns = (
             observer.traffic.last_ns
             if observer.connection.phase not in RECEIVING

@@ -1,6 +1,6 @@
 """Sums up the findings: the level of the cluster, its headline, and what that means for writes."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from itertools import product
 from typing import Final, NamedTuple
 
@@ -9,7 +9,7 @@ from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.process.open_files import limit_text
 from helios_desktop.core.cluster.rules.rule import Scope
-from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.health import ClusterHealth, Finding, Health, MemberHealth, Reachability, Writes
@@ -18,7 +18,7 @@ from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.sentences import members_text, plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.net.failures import explain
+from helios_desktop.core.sources.net.failures import MORE_SESSIONS, explain
 
 _JOINING_NS: Final = 2 * NS
 """For this long after a member was added, no report about it is expected."""
@@ -45,8 +45,10 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
     """Return the level, the headline and the detail. `findings` are sorted, most important first."""
     problems = [finding for finding in findings if finding.level is not Health.HEALTHY]
     if not problems:
-        is_past = facts.evidence.capabilities.has_hindsight
-        return _without_logged_problem(facts) if is_past else _without_problem(facts, tolerance)
+        if facts.evidence.capabilities.has_hindsight:
+            return _without_logged_problem(facts)
+        summary = _without_problem(facts, tolerance)
+        return summary._replace(detail=f"{summary.detail} {tunnel_doubt(facts.state.observers.values())}".rstrip())
     first, *others = problems
     causes = [f"{finding.headline}." for finding in others if RULES[finding.cause].scope is not Scope.EFFECT][
         :_MAX_CAUSES
@@ -59,6 +61,12 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
         )
     writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
     return Summary(first.level, first.headline, " ".join([*causes, writes]))
+
+
+def tunnel_doubt(observers: Iterable[ObserverState]) -> str:
+    """Return a sentence about the connections that fail at a tunnel; "" if there are none."""
+    nodes = sorted({observer.node or observer.name for observer in observers if observer.is_tunnel_in_doubt})
+    return f"The tunnel or forwarded port to {members_text(nodes)} may have ended." if nodes else ""
 
 
 def sum_up_connections(state: ClusterState) -> ClusterHealth:
@@ -132,11 +140,25 @@ def find_blind_spot(evidence: Evidence) -> str:
         for node, member in evidence.state.members.items()
         if member.is_started and node not in evidence.observers and not evidence.has_joined(node, due_ns)
     ]
-    sentences = [f"No metrics from {members_text(unmeasured)}. {text}"] if unmeasured else []
+    advice = dict.fromkeys(metrics_advice(evidence.valid[node]) for node in unmeasured)
+    sentences = [f"No metrics from {members_text(unmeasured)}. {text}", *advice] if unmeasured else []
     if unobserved:
         names = members_text(unobserved)
-        sentences.append(f"This machine has no connection to {names}. Connect with ssh://, or add an address for each.")
+        step = "Add" if any(map(_uses_ssh, evidence.valid.values())) else "Connect with ssh://, or add"
+        sentences.append(f"This machine has no connection to {names}. {step} an address for each.")
     return " ".join(sentences)
+
+
+def metrics_advice(observer: ObserverState) -> str:
+    """Return what helps if a member of etcd sends a status, but no metrics."""
+    if observer.report.lacks_ssh_session:
+        return f"The node's sshd refused another session. {MORE_SESSIONS}"
+    step = "Start" if _uses_ssh(observer) else "Connect with ssh://, or start"
+    return f"{step} etcd with --listen-metrics-urls and specify that port with --metrics-port."
+
+
+def _uses_ssh(observer: ObserverState) -> bool:
+    return observer.capabilities.tool is not None and bool(observer.capabilities.tool.host)
 
 
 def _writes_text(facts: Facts, tolerance: int | None) -> str:
@@ -186,7 +208,8 @@ def _doubt_about_clients(evidence: Evidence, node: str) -> str:
     if observer is None or not observer.capabilities.is_own_process:
         return ""
     if observer.connection.cause is Cause.NO_RESPONSE:
-        return f"{node} does not respond to Helios Desktop. It may be starting, or at its limit of open files."
+        text = f"{node} does not respond to Helios Desktop."
+        return text if observer.is_tunnel_in_doubt else f"{text} It may be starting, or at its limit of open files."
     if (
         observer.connection.phase is Phase.LIVE
         and observer.freshness.last_status_ns is not None

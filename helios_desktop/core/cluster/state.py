@@ -210,6 +210,11 @@ class ObserverState(Struct, frozen=True, gc=False):
         return is_own_server and self.connection.phase is Phase.BACKOFF and self.connection.cause is Cause.REFUSED
 
     @property
+    def is_tunnel_in_doubt(self) -> bool:
+        """Whether its connection fails at a tunnel or a forwarded port, which says nothing about the member."""
+        return self.connection.diagnosis is Diagnosis.FORWARDED_PORT
+
+    @property
     def is_down(self) -> bool:
         """Whether its last attempt to get a status has failed, and it will try again."""
         return self.connection.phase is Phase.BACKOFF or (self.freshness.is_stale and self.report.timed_out is not None)

@@ -1,8 +1,7 @@
 """How to connect to a cluster: addresses, credentials and trusted certificates; and how much of it to record."""
 
 import math
-from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Final, Protocol
 
@@ -12,12 +11,11 @@ from helios_desktop.core.config.settings import RecordingSettings
 from helios_desktop.core.journal.retention import DAY_S, GIB, RetentionLimits
 from helios_desktop.core.model.observation import Observation
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from helios_desktop.core.sources.address_parser import parse_addresses
-from helios_desktop.core.sources.net.address import Address, AddressError
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
 from helios_desktop.core.sources.net.endpoint import Ask, Endpoint
 from helios_desktop.core.sources.net.tls import Tls
-from helios_desktop.core.sources.registry import LIVE_SOURCES
+from helios_desktop.core.sources.registry import needs_login
 
 _UNLIMITED_BYTES: Final = 2**62
 
@@ -115,20 +113,14 @@ async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Cre
 
     A cluster without an ID has none.
     """
+    if not saved_cluster.needs_secret:
+        return Credentials()
     token = await secrets.get(saved_cluster.id, "token") if saved_cluster.id else None
     password = await secrets.get(saved_cluster.id, "password") if saved_cluster.id and saved_cluster.username else None
     if password is None and token is None:
-        with suppress(AddressError):
-            if not (saved_cluster.username or needs_login(parse_addresses("\n".join(saved_cluster.addresses)))):
-                return Credentials()
         return None
     # Without the password the user cannot log in, so only the token is used.
     return Credentials(saved_cluster.username if password is not None else "", password or "", token or "")
-
-
-def needs_login(addresses: Sequence[Address]) -> bool:
-    """Return whether these servers respond only to users who are signed in."""
-    return any(LIVE_SOURCES[address.source].needs_login for address in addresses)
 
 
 def with_tls(addresses: Iterable[Address], tls: Tls) -> tuple[Address, ...]:

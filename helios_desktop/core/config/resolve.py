@@ -15,7 +15,6 @@ from helios_desktop.core.config.cluster_config import (
     ClusterConfig,
     check_tls_files,
     load_credentials,
-    needs_login,
     with_tls,
 )
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
@@ -27,7 +26,7 @@ from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
-from helios_desktop.core.sources.registry import LIVE_SOURCES, source_of_scheme
+from helios_desktop.core.sources.registry import LIVE_SOURCES, needs_login, source_of_scheme
 from helios_desktop.core.sources.source import MemberSource
 from helios_desktop.core.system.root import open_secret
 

@@ -35,7 +35,10 @@ from helios_desktop.core.config.toml_file import (
     write_atomically,
 )
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
+from helios_desktop.core.sources.registry import needs_login
 
 FILE: Final = "profiles.toml"
 _SECTION: Final = "profiles"
@@ -90,6 +93,14 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
     """A saved cluster. Its `id` never changes, even if the name does, and its secrets are saved under it."""
 
     id: str
+
+    @property
+    def needs_secret(self) -> bool:
+        """Whether a password or token can belong to it. If not, the keyring is not opened, since it may be locked."""
+        try:
+            return bool(self.username) or needs_login(parse_addresses("\n".join(self.addresses)))
+        except AddressError:
+            return True
 
 
 class SavedClusterError(Exception):
@@ -292,7 +303,8 @@ class Trash:
         async with self._lock:
             removal = _Removal(saved_cluster, self._saved_clusters.remove(saved_cluster.id))
             self._removals.append(removal)
-            removal.secrets.update(await self._secrets.pop_all(saved_cluster.id))
+            if saved_cluster.needs_secret:
+                removal.secrets.update(await self._secrets.pop_all(saved_cluster.id))
 
     async def undo(self) -> None:
         """Restore the cluster that was removed last. If this raises `SavedClusterError`, it can be tried again."""

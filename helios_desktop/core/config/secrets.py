@@ -5,9 +5,11 @@ A service has no keyring. It gets them from systemd, which can store them encryp
 
 import asyncio
 import contextlib
+import logging
 import os
 import threading
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any, Final, Literal, Protocol, TypeVar
 
@@ -27,6 +29,13 @@ REAL_KEYRINGS: Final = frozenset(
     }
 )
 """Other backends write plain text or nothing. If keyrings.alt is installed, keyring selects one of them silently."""
+NOTICE_AFTER_S: Final = 2.0
+GIVE_UP_AFTER_S: Final = 40.0
+"""Enough to type a password. The prompt can also be on a screen that nobody sees, as after a login over SSH."""
+WAITING: Final = "Waiting for the system's keyring, which may be locked. Answer its prompt on the desktop."
+GAVE_UP: Final = "The system's keyring did not respond, so it is not used. Unlock it, or give the secret another way."
+
+_log = logging.getLogger(__name__)
 
 
 class Keyring(Protocol):
@@ -89,9 +98,15 @@ class Secrets:
     """The secrets of all saved clusters. If the keyring fails, they are kept in memory as long as this object exists.
 
     Calls wait for each other. Call `prepare` before `where`; the other methods do so themselves.
+
+    say:       shows a sentence if the keyring keeps a call waiting; by default in the log
+    on_answer: is called if the keyring responds after `WAITING` was shown
     """
 
     def __init__(self, find: Callable[[], Keyring | None] = find_keyring) -> None:
+        self.say: Callable[[str], None] = partial(_log.warning, "%s")
+        self.on_answer: Callable[[], None] = lambda: None
+        self._unanswered: asyncio.Future[Any] | None = None
         self._find = find
         self._keyring: Keyring | None = None
         self._is_prepared = False
@@ -126,7 +141,7 @@ class Secrets:
             if keyring is None:
                 return None
             name = _name(saved_id, kind)
-            return await _call_in_thread(lambda: keyring.get_password(SERVICE, name), None)
+            return await self._call(lambda: keyring.get_password(SERVICE, name), None)
 
     async def set(self, saved_id: str, kind: SecretKind, secret: str) -> None:
         """Save a secret in the keyring, or in memory if that fails. `is_persistent` then says which."""
@@ -139,7 +154,7 @@ class Secrets:
                     keyring.set_password(SERVICE, name, secret)
                 return keyring is not None
 
-            is_saved = await _call_in_thread(save, False)
+            is_saved = await self._call(save, False)
             self._has_write_failed = keyring is not None and not is_saved
             if is_saved:
                 self._memory.pop((saved_id, kind), None)
@@ -153,7 +168,7 @@ class Secrets:
             keyring = await self._prepare()
             if keyring is not None:
                 name = _name(saved_id, kind)
-                await _call_in_thread(lambda: keyring.delete_password(SERVICE, name), None)
+                await self._call(lambda: keyring.delete_password(SERVICE, name), None)
 
     async def pop_all(self, saved_id: str) -> dict[SecretKind, str]:
         """Delete all secrets of a saved cluster, and return them."""
@@ -167,26 +182,38 @@ class Secrets:
 
     async def _prepare(self) -> Keyring | None:
         if not self._is_prepared:
-            self._keyring = await _call_in_thread(self._find, None)
+            self._keyring = await self._call(self._find, None)
             self._is_prepared = True
         return self._keyring
+
+    async def _call(self, call: Callable[[], T], default: T) -> T:
+        """Call the keyring. Return `default` if it raises, takes too long, or still has an earlier prompt open."""
+        if self._unanswered is not None and not self._unanswered.done():
+            return default
+        result = _call_in_thread(call, default)
+        await asyncio.wait({result}, timeout=NOTICE_AFTER_S)
+        if not result.done():
+            self.say(WAITING)
+            answered, _pending = await asyncio.wait({result}, timeout=GIVE_UP_AFTER_S)
+            if not answered:
+                self._unanswered = result
+                self.say(GAVE_UP)
+                return default
+            self.on_answer()
+        return result.result()
 
 
 def _name(saved_id: str, kind: SecretKind) -> str:
     return f"{saved_id}/{kind}"
 
 
-async def _call_in_thread(call: Callable[[], T], default: T) -> T:
-    """Call the keyring in a new thread. Return `default` if it raises.
+def _call_in_thread(call: Callable[[], T], default: T) -> asyncio.Future[T]:
+    """Call the keyring in a new thread. The result is `default` if it raises.
 
     It is a daemon thread, so that an unanswered prompt does not prevent the program from exiting.
     """
     loop = asyncio.get_running_loop()
     done: asyncio.Future[T] = loop.create_future()
-
-    def set_result(result: T) -> None:
-        if not done.done():
-            done.set_result(result)
 
     def work() -> None:
         try:
@@ -195,7 +222,7 @@ async def _call_in_thread(call: Callable[[], T], default: T) -> T:
             result = default
         # The loop is closed if the program exited while a prompt was open.
         with contextlib.suppress(RuntimeError):
-            loop.call_soon_threadsafe(set_result, result)
+            loop.call_soon_threadsafe(done.set_result, result)
 
     threading.Thread(target=work, name="keyring", daemon=True).start()
-    return await done
+    return done

@@ -94,6 +94,7 @@ class Cause(StrEnum):
     NO_RESPONSE = "no_response"  # the machine accepts connections, but the server does not respond
     TLS = "tls"  # an untrusted certificate, or a port without TLS
     PROXY = "proxy"  # the configured proxy is unreachable, or refuses the connection
+    INTERCEPTED = "intercepted"  # a proxy or a web server has sent a redirect, a refusal or a page of its own
     PLAIN_TEXT = "plain_text"  # a secret would be sent unencrypted, which is not allowed
     BAD_CREDENTIALS = "bad_credentials"  # 401, after one fresh login
     NOT_ADMIN = "not_admin"  # 403
@@ -136,6 +137,12 @@ class Diagnosis(StrEnum):
     PORT_WITHOUT_TLS = auto()
     PORT_REQUIRES_TLS = auto()
     PORT_MAY_REQUIRE_TLS = auto()  # it closed a plain connection without a response
+    LOCAL_PORT = auto()  # it is unknown whether this port of this machine is a tunnel
+    FORWARDED_PORT = auto()  # a member has responded at this address, which is not its own
+    PROXY_NEEDS_LOGIN = auto()
+    BAD_GATEWAY = auto()  # a reverse proxy does not reach the server
+    WEB_PAGE = auto()
+    REDIRECTS_TO_TLS = auto()
     SERVER_CERTIFICATE_EXPIRED = auto()
     SERVER_CERTIFICATE_NOT_YET_VALID = auto()
     SERVER_CERTIFICATE_UNTRUSTED = auto()  # for a reason without a value of its own
@@ -162,6 +169,8 @@ class Diagnosis(StrEnum):
     SSH_HOST_KEY_CHANGED = auto()
     SSH_NEEDS_ANSWER = auto()  # and there is no user to ask
     SSH_SESSION_LIMIT = auto()
+    SSH_CLOSED_EARLY = auto()  # before the server's greeting
+    SSH_NO_FORWARDING = auto()  # on a jump host
     SUDO_NEEDS_PASSWORD = auto()  # and there is no user to ask
     SUDO_WRONG_PASSWORD = auto()
     SUDO_NEEDS_TERMINAL = auto()

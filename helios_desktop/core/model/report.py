@@ -108,7 +108,7 @@ class Capabilities(Struct, frozen=True, gc=False):
     reports_measurements: a `Measurement` is to be expected, which shows pending writes and broken links
     numbers_messages:   lost messages are counted, and not estimated
     dialect:            the variant of its protocol, only to be shown
-    without_metrics:    what cannot be seen if a member serves no metrics, and what helps; "" if it has none anyway
+    without_metrics:    what cannot be seen if a member serves no metrics; "" if it has none anyway
     tool:               how the cluster's own command line tool reaches it; None if that is unknown
     layout:             how its process is run, in the source's own terms; "" if that is unknown
     """
@@ -423,6 +423,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     metrics:      the latest value of each custom metric
     data_hashes:  its hashes from the last data comparisons, oldest first
     conditions:   what the source has itself proved. They count even if the member does not report
+    lacks_ssh_session: sshd has refused the session for its metrics, and none came since
     """
 
     node: str | None = None
@@ -453,6 +454,7 @@ class MemberReport(Struct, frozen=True, gc=False):
     certificate: Sourced[Certificate] | None = None
     data_hashes: tuple[Sourced[DataHash], ...] = ()
     conditions: tuple[ProvedCondition, ...] = ()
+    lacks_ssh_session: bool = False
 
     def has_role(self, role: Role) -> bool:
         """Return whether `role` is the last role that was reported, and the member was not stopped since."""

@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.headline import metrics_advice
 from helios_desktop.core.cluster.rules.tls.certificate import EXPIRES_DAYS
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.journal.retention import DAY_S
@@ -34,7 +35,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.net.http import CONNECT_TIMEOUT_S
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
-from helios_desktop.core.sources.net.proxies import proxy_of
+from helios_desktop.core.sources.net.proxies import proxy_of, through
 from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, client_certificate
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, find_rejection
@@ -89,7 +90,9 @@ async def try_address(address: Address) -> Verdict:
     """Resolve the host name, and open a connection."""
     try:
         if (proxy := proxy_of(address)) is not None:
-            return skipped(f"Skipped: the proxy {proxy.host}:{proxy.port} resolves the name.")
+            return skipped(
+                f"Skipped: the proxy {proxy.url.host}:{proxy.url.port} in {proxy.variable} resolves the name."
+            )
         async with asyncio.timeout(CONNECT_TIMEOUT_S):
             transport = await open_stream(address, asyncio.Protocol())
     except CallError as error:
@@ -118,7 +121,8 @@ async def try_tls(endpoint: Endpoint, now_ns: int) -> Verdict:
     except TimeoutError:
         # The previous step has opened the port, unless there is a proxy.
         cause = Cause.NO_RESPONSE if proxy_of(address) is None else Cause.TIMEOUT
-        return _failed(Failure(cause, f"{address.host_and_port}: no TLS handshake in time"), address)
+        detail = f"{address.host_and_port}: no TLS handshake in time{through(proxy_of(address))}"
+        return _failed(Failure(cause, detail), address)
     except CONNECT_ERRORS as error:
         return _failed(await diagnose(error, address, tls), address)
     version, certificate = transport.get_extra_info("ssl_object").version(), certificate_of(transport)
@@ -352,11 +356,11 @@ class MemberChecks:
         if await session.wait_for(lambda: session.observer.report.measured, min(METRICS_WITHIN_S, self._status_s)):
             return ok("Found. They show the disk, the database and the links between members.")
         port = session.endpoint.metrics_port
+        where = f"on port {port}" if port else "on the usual ports"
         return note(
-            f"No metrics on {f'port {port}' if port else 'the usual ports'}, so the disk, the database's quota and "
-            "the links between members are unknown.",
-            "Specify the port of etcd's --listen-metrics-urls with --metrics-port. If it listens only on 127.0.0.1, "
-            "connect with ssh://.",
+            f"No metrics {'over SSH' if session.observer.report.lacks_ssh_session else where}, so the disk, the "
+            "database's quota and the links between members are unknown.",
+            metrics_advice(session.observer),
         )
 
 

@@ -1,5 +1,6 @@
 """All sources. A new one needs its own folder, and a place in this list."""
 
+from collections.abc import Sequence
 from typing import Final
 
 from helios_desktop.core.model.observation import Kind, Observation
@@ -8,6 +9,7 @@ from helios_desktop.core.sources.etcd_logs import ETCD_LOGS
 from helios_desktop.core.sources.helios import HELIOS
 from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.rest import BODY_TYPES
+from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.source import LiveSource, Source
 
 SOURCES: Final[dict[str, Source]] = {source.name: source for source in (HELIOS, ETCD, ETCD_LOGS)}
@@ -29,3 +31,8 @@ def source_of_scheme(scheme: str) -> LiveSource | None:
     """Return the source that has a scheme of its own, such as `etcd`, or `etcds` for TLS; otherwise None."""
     name = scheme.lower().removesuffix("s")
     return LIVE_SOURCES.get(name) if name else None
+
+
+def needs_login(addresses: Sequence[Address]) -> bool:
+    """Return whether these servers respond only to users who are signed in."""
+    return any(LIVE_SOURCES[address.source].needs_login for address in addresses)

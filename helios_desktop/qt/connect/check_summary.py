@@ -66,7 +66,9 @@ _ADVICE: Final = {
     Diagnosis.CA_EXPIRED: "Renew the CA, and replace the CA file.",
     Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://.",
     Diagnosis.PORT_REQUIRES_TLS: "Set the CA file and a client certificate, or use https://.",
-    Diagnosis.PORT_MAY_REQUIRE_TLS: f"If the port requires TLS, use https://. {_CHOOSE_ETCD}",
+    Diagnosis.PORT_MAY_REQUIRE_TLS: (
+        f"If the port is a tunnel, check both of its ends. If the port requires TLS, use https://. {_CHOOSE_ETCD}"
+    ),
     Diagnosis.SUDO_WRONG_PASSWORD: "Test again to enter it again.",
 }
 _ADVICE_BY_CAUSE: Final = {
@@ -74,10 +76,6 @@ _ADVICE_BY_CAUSE: Final = {
     Cause.SSH_DENIED: "Check the user (USER@HOST) and your key (`ssh-add -l`), then test again.",
     Cause.SSH_CANCELLED: "Test again to be asked again.",
 }
-_METRICS_ADVICE: Final = (
-    "Specify the port of etcd's --listen-metrics-urls as the metrics port. If it listens only on 127.0.0.1, "
-    "choose etcd over SSH."
-)
 
 
 class SummaryRow(NamedTuple):
@@ -278,6 +276,7 @@ def _field_of(failure: CheckResult, address: Address) -> str:
 def _advice(result: CheckResult) -> str:
     """Return the dialog's own advice if the usual one is written for the command line or for an open connection."""
     if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE:
-        return _METRICS_ADVICE
+        advice = result.advice.replace("Connect with ssh://", "Choose etcd over SSH")
+        return advice.replace("with --metrics-port", "as the metrics port")
     own = _ADVICE_BY_CAUSE.get(result.cause) if result.diagnosis is Diagnosis.NONE else _ADVICE.get(result.diagnosis)
     return re.sub(r"`([^`]*)`", r"“\1”", own if own and result.title else result.advice)

@@ -197,7 +197,9 @@ class ConnectController:
             answer = await self._run_dialog(None, problem, logs=answer) if problem else None
         if answer is None:
             return None
-        if answer.saved_id:
+        if answer.saved_id and (
+            unsaved_cluster(answer.config).needs_secret or (known is not None and known.needs_secret)
+        ):
             await self._store_secrets(answer.saved_id, answer.config.credentials)
         return await self._host.connect(answer.config)
 
@@ -218,7 +220,8 @@ class ConnectController:
         if not isinstance(answer, Answer):
             return None
         typed = answer.config.credentials
-        if answer.saved_id and (typed.password or typed.token):
+        has_dropped_login = saved_cluster.needs_secret and not unsaved_cluster(answer.config).needs_secret
+        if answer.saved_id and (typed.password or typed.token or has_dropped_login):
             await self._store_secrets(answer.saved_id, typed)
         self._list_saved_clusters()
         return None

@@ -8,9 +8,10 @@ from typing import Final
 from PySide6.QtCore import Qt, QTimer
 from PySide6.QtWidgets import QHBoxLayout, QPushButton, QScrollArea, QStackedLayout, QWidget
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, needs_login
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
+from helios_desktop.core.sources.registry import needs_login
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.choices import GATEWAY, LOGS, SSH, DialogChoice

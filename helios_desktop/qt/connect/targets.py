@@ -9,7 +9,6 @@ from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import (
     ClusterConfig,
     check_tls_files,
-    needs_login,
     with_tls,
 )
 from helios_desktop.core.config.saved_clusters import SavedCluster
@@ -17,6 +16,7 @@ from helios_desktop.core.sources.address_parser import parse_addresses, parse_se
 from helios_desktop.core.sources.net.address import Address, AddressError, jump_hosts_text, parse_jump_hosts, short_name
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls, TrustError
+from helios_desktop.core.sources.registry import needs_login
 
 Field = Literal["address", "jump_host", "files", "server_name", "plain_text", "token"]
 

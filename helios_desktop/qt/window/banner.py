@@ -91,6 +91,11 @@ class Banner(QFrame):
         self._notice, self._written = sentence, None
         self.refresh()
 
+    def withdraw(self, sentence: str) -> None:
+        """Hide a sentence of `say` that is no longer true, unless another has replaced it."""
+        if self._notice == sentence:
+            self.say("")
+
     def reset_problems(self) -> None:
         """Forget earlier connection problems, for example after a jump in a replay."""
         self._problems = ProblemTracker()

@@ -293,7 +293,7 @@ class ConnectionProblem(Struct, frozen=True, gc=False):
     @property
     def sentence(self) -> str:
         """What happened, and at which gateway if not at all of them."""
-        sentence = explain(self.cause, self.detail, self.observer.server).sentence
+        sentence = explain(self.cause, self.detail, self.observer.server, self.diagnosis).sentence
         return sentence if self.is_shared else f"{observer_title(self.observer)}: {sentence}"
 
     @property

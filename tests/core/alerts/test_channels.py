@@ -134,7 +134,7 @@ async def test_redirect_is_not_followed(chat: Chat) -> None:
 
 
 async def test_webhook_goes_through_the_proxy_from_the_environment(chat: Chat, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("HTTP_PROXY", str(chat.server.make_url("/")))
+    monkeypatch.setenv("http_proxy", str(chat.server.make_url("/")))
     result = await result_of_test(AlertSettings(webhook=f"http://chat.invalid/hooks/{KEY}"))
     assert (result.outcome, result.text) == (Outcome.OK, "Delivered to chat.invalid.")
     assert len(chat.paths) == 1

@@ -10,7 +10,9 @@ import keyring
 import pytest
 from keyring.backends import SecretService, chainer, fail, null
 
-from helios_desktop.core.config.secrets import Secrets, find_keyring
+from helios_desktop.core.config.cluster_config import load_credentials
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters, Trash
+from helios_desktop.core.config.secrets import GAVE_UP, WAITING, Secrets, find_keyring
 
 
 class _FakeKeyring:
@@ -126,3 +128,39 @@ async def test_service_gets_its_secrets_from_systemd(monkeypatch: pytest.MonkeyP
     assert await secrets.get("orders", "token") == "t"
     assert not secrets.is_persistent
     assert not (tmp_path / "orders.token").exists()
+
+
+@pytest.mark.parametrize(
+    ("address", "username", "is_opened"),
+    [("etcd://db", "", False), ("ssh://cp1", "", False), ("etcd://db", "ada", True), ("https://gw", "", True)],
+)
+async def test_keyring_is_opened_only_for_a_login(address: str, username: str, is_opened: bool, tmp_path: Path) -> None:
+    backend, saved_clusters = _FakeKeyring(), SavedClusters(tmp_path)
+    saved = SavedCluster(id="orders", name="orders", addresses=(address,), username=username)
+    saved_clusters.save(saved)
+    secrets = Secrets(lambda: backend)
+    await load_credentials(saved, secrets)
+    await Trash(saved_clusters, secrets).remove(saved)
+    assert bool(backend.threads) is is_opened
+
+
+@pytest.mark.parametrize("is_answered", [True, False])
+async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    backend, unlocked, said = _FakeKeyring(), threading.Event(), list[str]()
+    secrets = Secrets(lambda: backend)
+    await secrets.set("prod", "token", "t")
+
+    def say(sentence: str) -> None:
+        said.append(sentence)
+        if is_answered:
+            unlocked.set()
+
+    secrets.say, secrets.on_answer = say, lambda: said.append("answered")
+    monkeypatch.setattr(backend, "_called", unlocked.wait)
+    monkeypatch.setattr("helios_desktop.core.config.secrets.NOTICE_AFTER_S", 0)
+    monkeypatch.setattr("helios_desktop.core.config.secrets.GIVE_UP_AFTER_S", None if is_answered else 0)
+    assert await secrets.get("prod", "token") == ("t" if is_answered else None)
+    if not is_answered:
+        assert await secrets.get("prod", "password") is None
+    unlocked.set()
+    assert said == [WAITING, "answered" if is_answered else GAVE_UP]

@@ -80,7 +80,10 @@ def refusing_majority(evidence: Evidence) -> list[str]:
     refusing = {
         node: observer.traffic.last_ns or 0
         for node, observer in evidence.observers.items()
-        if node in evidence.voters and observer.capabilities.is_own_process and observer.is_refused
+        if node in evidence.voters
+        and observer.capabilities.is_own_process
+        and observer.is_refused
+        and not observer.is_tunnel_in_doubt
     }
     if refusing.keys() == evidence.voters:
         return sorted(refusing)
@@ -392,4 +395,5 @@ def _is_probably_stopped(observer: ObserverState, evidence: Evidence, leadership
         return True
     # If no peer reports on it, a process that has ended is by far the most likely cause.
     has_witness = leadership.exists and any(map(evidence.measurements, evidence.observers))
-    return not has_witness and bool(evidence.valid) and refused_ns > evidence.paced(_PEERS_REPORT_NS)
+    is_lasting = refused_ns > evidence.paced(_PEERS_REPORT_NS)
+    return not (has_witness or observer.is_tunnel_in_doubt) and bool(evidence.valid) and is_lasting

@@ -277,7 +277,7 @@ def _connection_steps(state: ClusterState) -> Iterator[Step]:
     """Yield what to do so that more is known about the cluster."""
     servers: dict[str, list[str]] = {}
     for observer in state.observers.values():
-        if step := explain(observer.connection.cause, "", observer.server).next_step:
+        if step := explain(observer.connection.cause, "", observer.server, observer.connection.diagnosis).next_step:
             servers.setdefault(step, []).append(observer.name)
     for step, names in servers.items():
         yield Step(step, ", ".join(names))

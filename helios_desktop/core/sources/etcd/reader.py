@@ -34,6 +34,7 @@ from helios_desktop.core.sources.etcd.responses import (
     DATA_HASH,
     MEMBER_LIST,
     METRICS,
+    SESSION_LIMIT,
     STATUS,
     STATUS_PERIOD_NS,
     DataHashResponse,
@@ -59,8 +60,7 @@ CAPABILITIES: Final = Capabilities(
     reports_latency=False,
     reports_measurements=True,
     without_metrics=(
-        "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected. "
-        "Connect with ssh://, or start etcd with --listen-metrics-urls and specify that port with --metrics-port."
+        "Without them, slow disks, a database that is filling up, pending writes and broken links cannot be detected."
     ),
 )
 _KEPT_DATA_HASHES: Final = 16
@@ -106,7 +106,9 @@ def read(
     elif observation.source == MEMBER_LIST:
         found = _read_member_list(memory, report, observation, others)
     elif observation.source == METRICS:
-        found = _read_metrics(memory, report, observation)
+        found = _read_metrics(memory, replace(report, lacks_ssh_session=False), observation)
+    elif observation.source == SESSION_LIMIT:
+        found = memory, replace(report, lacks_ssh_session=True)
     elif observation.source == CERTIFICATE:
         found = _read_certificate(memory, report, observation)
     elif observation.source == DATA_HASH:

@@ -9,7 +9,7 @@ import aiohttp
 from aiohttp import hdrs
 from aiohttp.client_proto import ResponseHandler
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.etcd.metrics import MAX_LINES, Metrics, read_metrics
 from helios_desktop.core.sources.etcd.routes.route import Route
 from helios_desktop.core.sources.net.address import Address
@@ -103,6 +103,7 @@ class Scraper:
         """
         if self._http is not None:
             return await self._request(self._http, member_id)
+        failure = Failure(Cause.NOT_FOUND, "no port has them")
         for port in self._route.metrics_ports():
             # The route adds TLS.
             self._http = aiohttp.ClientSession(
@@ -116,11 +117,13 @@ class Scraper:
                 response = await self._request(self._http, member_id)
             except CallError as error:
                 _log.debug("no metrics at %s (%s)", port.name, error)
+                if error.failure.diagnosis is Diagnosis.SSH_SESSION_LIMIT:
+                    failure = error.failure
                 await self.close()
             else:
                 self.port = port
                 return response
-        raise CallError(Failure(Cause.NOT_FOUND, "no port has them"))
+        raise CallError(failure)
 
     async def _request(self, http: aiohttp.ClientSession, member_id: str) -> MetricsResponse:
         since_s = time.monotonic()

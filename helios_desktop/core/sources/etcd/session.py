@@ -17,6 +17,7 @@ import msgspec
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
+    Diagnosis,
     Kind,
     Observation,
     Phase,
@@ -37,6 +38,7 @@ from helios_desktop.core.sources.etcd.responses import (
     MEMBER_LIST,
     METRICS,
     METRICS_PERIOD_NS,
+    SESSION_LIMIT,
     STATUS,
     STATUS_PERIOD_NS,
     MemberList,
@@ -46,6 +48,7 @@ from helios_desktop.core.sources.etcd.responses import (
     sender_of,
 )
 from helios_desktop.core.sources.etcd.routes.choice import open_route
+from helios_desktop.core.sources.etcd.routes.direct import is_forwarded
 from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.etcd.rpc.client import STATUS_TIMEOUT_S, EtcdClient
 from helios_desktop.core.sources.etcd.rpc.data_hash import hash_data
@@ -69,6 +72,7 @@ FIRST_SEARCH_PAUSE_NS: Final = 2 * NS
 MAX_SEARCH_PAUSE_NS: Final = 3_600 * NS
 """If no port has the metrics, the pause until they are searched again doubles up to this. A member logs each try."""
 _PASSING: Final = frozenset({Cause.TIMEOUT, Cause.UNREACHABLE, Cause.REFUSED, Cause.SSH_UNREACHABLE})
+_MAY_BE_TUNNEL: Final = frozenset({Cause.REFUSED, Cause.UNREACHABLE, Cause.NO_RESPONSE})
 _MAY_HAVE_METRICS: Final = frozenset({Cause.NONE, Cause.ASKED, Cause.TIMEOUT, Cause.NO_RESPONSE})
 
 _log = logging.getLogger(__name__)
@@ -353,6 +357,8 @@ class EtcdSession:
         except CallError as error:
             if self._has_status and error.failure.cause is not Cause.TIMEOUT:
                 _log.info("%s: no metrics (%s)", self._name, error)
+                if error.failure.diagnosis is Diagnosis.SSH_SESSION_LIMIT:
+                    self._observe(SESSION_LIMIT, "{}")
                 await link.scraper.close()
                 self._next_metrics_ns = self._now_ns() + self._search_pause_ns
                 self._search_pause_ns = min(2 * self._search_pause_ns, MAX_SEARCH_PAUSE_NS)
@@ -427,6 +433,10 @@ class EtcdSession:
     def _on_failure(self, failure: Failure) -> None:
         if not self._is_polling:
             return  # it was disconnected while the request was running
+        member = self._members.find(self._member_id)
+        if failure.cause in _MAY_BE_TUNNEL and member is not None and not self._is_behind_front:
+            is_tunnel = is_forwarded(self._endpoint.address, member)
+            failure = replace(failure, diagnosis=Diagnosis.FORWARDED_PORT if is_tunnel else failure.diagnosis)
         # If the address has worked, it is not wrong: one odd response must not end the polling.
         is_odd = failure.cause is Cause.NOT_FOUND and self._has_worked
         is_final = needs_user(failure.cause, has_worked=self._has_worked) and not is_odd

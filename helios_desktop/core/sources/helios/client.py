@@ -28,8 +28,9 @@ from helios_desktop.core.sources.helios.rest import (
     socket_url,
 )
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of
+from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, Failure, detail_of, status_text
 from helios_desktop.core.sources.net.http import HttpClient, parse_retry_after, read_body, read_whole_body
+from helios_desktop.core.sources.net.interception import is_web_page
 from helios_desktop.core.sources.source import Download
 
 REQUEST_TIMEOUT_S: Final = 15.0
@@ -50,12 +51,12 @@ _MAX_BODY_BYTES: Final = 64 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 _LOGIN_REJECTED: Final = frozenset({401, 403, 423})
 """Some gateways respond with 403 or 423 if the account is locked."""
+_DIAGNOSES: Final = {502: Diagnosis.BAD_GATEWAY, 504: Diagnosis.BAD_GATEWAY}
 _CAUSES_BY_STATUS: Final = {
     401: Cause.BAD_CREDENTIALS,
     403: Cause.NOT_ADMIN,
     404: Cause.NOT_FOUND,
     405: Cause.NOT_FOUND,
-    407: Cause.PROXY,
     408: Cause.TIMEOUT,
     429: Cause.SERVER_ERROR,
 }
@@ -131,16 +132,14 @@ class GatewayClient:
             headers=_authorization(token),
             middlewares=(),
         ) as response:
-            status, retry_after_s = response.status, parse_retry_after(response.headers)
+            status = response.status
             body = await read_whole_body(response, MAX_MESSAGE_BYTES)
         text = body.decode("utf-8", "replace")
-        failure = None
-        if status != 200:
-            failure = replace(_failure_of_status(status, self.redactor.detail(text)), retry_after_s=retry_after_s)
-        elif not text.lstrip().startswith("{"):
-            # Many web servers respond to any path with their start page.
-            failure = Failure(Cause.NOT_HELIOS, f"{call.value}: not a Helios response", retry_after_s)
-        return RestResponse(status, self.redactor.data(text), failure)
+        if status == 200 and text.lstrip().startswith("{"):
+            return RestResponse(status, self.redactor.data(text))
+        failure = self._failure_of(response, text)
+        text = failure.detail if is_web_page(response.headers, text) else self.redactor.data(text)
+        return RestResponse(status, text, failure)
 
     async def download_recording(self, token: str, since_ns: int, until_ns: int, path: Path) -> bool:
         """Write a part of a gateway's recording to a new file. Return False, and write none, if it has none.
@@ -197,7 +196,8 @@ class GatewayClient:
         token = decode_as(LoginAnswer, text)
         if isinstance(token, Malformed):
             # The message does not quote the response, which may contain a token anyway.
-            raise CallError(Failure(Cause.NOT_HELIOS, f"{path}: not a login response"))
+            intercepted = self._http.find_interception(response, text.decode("utf-8", "replace"))
+            raise CallError(intercepted or Failure(Cause.NOT_HELIOS, f"{path}: not a login response"))
         if not (token.token and token.token.isascii() and token.token.isprintable()):
             raise CallError(Failure(Cause.NOT_HELIOS, f"{path}: the response contains no usable token"))
         return token
@@ -214,21 +214,29 @@ class GatewayClient:
     ) -> aiohttp.ClientResponse:
         """Raise `CallError` for an error or a redirect, with the server's message, which aiohttp would discard."""
         response = await send(request)
-        if response.status in {101, 200, 204}:
+        # The response to a login is judged by its body.
+        is_page = request.method == hdrs.METH_GET and is_web_page(response.headers, "")
+        if response.status in {101, 204} or (response.status == 200 and not is_page):
             return response
         async with response:
-            if 300 <= response.status < 400:
-                body = "redirects to another address"
-            else:
-                body = (await read_body(response, _MAX_BODY_BYTES)).decode("utf-8", "replace")
-        failure = _failure_of_status(response.status, self.redactor.detail(body))
-        wait_s = parse_retry_after(response.headers)
-        if request.method == hdrs.METH_POST:  # a login
-            if response.status in _LOGIN_REJECTED:
+            body = (await read_body(response, _MAX_BODY_BYTES)).decode("utf-8", "replace")
+        raise CallError(self._failure_of(response, body))
+
+    def _failure_of(self, response: aiohttp.ClientResponse, body: str) -> Failure:
+        """Return the failure for a response that is not the expected one. A web page is never quoted."""
+        status, wait_s = response.status, parse_retry_after(response.headers)
+        if (failure := self._http.find_interception(response, body)) is not None:
+            return replace(failure, retry_after_s=wait_s)
+        if status == 200:
+            return Failure(Cause.NOT_HELIOS, f"{response.url.path}: not a Helios response", wait_s)
+        text = status_text(status) if is_web_page(response.headers, body) else self.redactor.detail(body)
+        failure = _failure_of_status(status, text)
+        if response.method == hdrs.METH_POST:  # a login
+            if status in _LOGIN_REJECTED:
                 failure = replace(failure, cause=Cause.BAD_CREDENTIALS)
-            elif response.status == TOO_MANY_REQUESTS:
+            elif status == TOO_MANY_REQUESTS:
                 failure = Failure(Cause.TOO_MANY_LOGINS, age_text(round(wait_s) * NS) if wait_s else "")
-        raise CallError(replace(failure, retry_after_s=wait_s))
+        return replace(failure, retry_after_s=wait_s)
 
     async def _on_headers_sent(
         self, _session: aiohttp.ClientSession, _context: object, sent: aiohttp.TraceRequestHeadersSentParams
@@ -284,5 +292,5 @@ def _failure_of_status(status: int, body: str) -> Failure:
         cause = Cause.RAFT_NOT_ENABLED
     elif cause is None:
         cause = Cause.SERVER_ERROR if status >= 500 else Cause.NOT_HELIOS
-    diagnosis = Diagnosis.PLUGIN_BLOCKS_SOCKET if "http.Hijacker" in text else Diagnosis.NONE
+    diagnosis = Diagnosis.PLUGIN_BLOCKS_SOCKET if "http.Hijacker" in text else _DIAGNOSES.get(status, Diagnosis.NONE)
     return Failure(cause, detail_of(f"{status} {text}"), diagnosis=diagnosis)

@@ -1,6 +1,7 @@
 """Why a connection fails, and the message for the user. `retry.py` decides whether it is retried."""
 
 from dataclasses import dataclass
+from http import HTTPStatus
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
@@ -12,6 +13,12 @@ MAX_DETAIL_CHARACTERS: Final = 200
 _OWN_FILES: Final = (
     "Or set a CA file, a client certificate and its key on this machine: SSH then only forwards the port."
 )
+_BYPASS: Final = (
+    "If a proxy wants its own login, such as single sign-on, use an address or a tunnel that bypasses it, or ask its "
+    "administrator for an exception."
+)
+_IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
+MORE_SESSIONS: Final = "Raise MaxSessions in its sshd_config, then reconnect: this program needs up to 4 sessions."
 
 
 class _Texts(NamedTuple):
@@ -42,8 +49,9 @@ _MESSAGES: Final = {
     ),
     Cause.PROXY: _Texts(
         "The proxy did not connect to the {server}",
-        "Check HTTPS_PROXY, or add the host to NO_PROXY to connect without the proxy.",
+        "Check the proxy and its variable, or add the host to no_proxy to connect directly.",
     ),
+    Cause.INTERCEPTED: _Texts("A proxy or web server responded instead of the {server}", _BYPASS),
     Cause.PLAIN_TEXT: _Texts(
         "Blocked",
         "Use https://, or allow an unencrypted connection to this host.",
@@ -176,6 +184,10 @@ _MESSAGES: Final = {
 }
 _ROLES: Final = "https://etcd.io/docs/v3.5/op-guide/authentication/rbac/"
 _MEMBER_MESSAGES: Final = {
+    Cause.PROXY: _Texts(
+        "The proxy did not connect to the member",
+        "Check the proxy and its variable, or add the host to NO_PROXY to connect directly.",
+    ),
     Cause.NOT_FOUND: _Texts("This is not the client port of etcd", "Check the port; it is 2379 by default."),
     Cause.SERVER_ERROR: _Texts("The member returned an error", "If it persists, check the member's log."),
     Cause.BAD_CREDENTIALS: _Texts("Login failed", "Check the username and the password of the etcd user."),
@@ -186,6 +198,17 @@ _MEMBER_MESSAGES: Final = {
     ),
 }
 """These messages replace the messages above for the members of etcd."""
+_ON_THE_WAY: Final = {
+    Diagnosis.FORWARDED_PORT: _Texts(
+        "No connection through the tunnel or forwarded port",
+        "Check that the tunnel still works, and then that the {server} is running.",
+    ),
+    Diagnosis.BAD_GATEWAY: _Texts(
+        "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
+    ),
+    Diagnosis.SSH_SESSION_LIMIT: _Texts("SSH works, but sshd allows too few sessions", MORE_SESSIONS),
+}
+"""These messages replace the message for the cause, which would blame the server or the login."""
 _RENEWAL: Final = "The new file is used without a restart."
 _RENEWAL_ON_NODE: Final = "Renew it on the node. The new one is used immediately."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
@@ -204,7 +227,17 @@ _NEXT_STEPS: Final = {
     Diagnosis.SUDO_NEEDS_TERMINAL: f"Add `Defaults:USER !requiretty` to sudoers. {_OWN_FILES}",
     Diagnosis.NODE_WITHOUT_OPENSSL: f"Install openssl there. {_OWN_FILES}",
     Diagnosis.NODE_WITHOUT_BASH: f"Install bash there. {_OWN_FILES}",
-    Diagnosis.SSH_SESSION_LIMIT: "Set MaxSessions to at least 3 in its sshd_config, then reconnect.",
+    Diagnosis.SSH_CLOSED_EARLY: (
+        "It was closed before the login. Check MaxStartups in sshd_config, whether this machine is banned, and any "
+        "tunnel or ProxyCommand on the way."
+    ),
+    Diagnosis.SSH_NO_FORWARDING: "The jump host forbids forwarding: check its AllowTcpForwarding and PermitOpen.",
+    Diagnosis.LOCAL_PORT: f"{_MESSAGES[Cause.REFUSED].next_step} {_IF_TUNNEL}",
+    Diagnosis.PROXY_NEEDS_LOGIN: (
+        "The proxy wants its own login: that variable needs a valid one, as in http://USER:PASSWORD@HOST:PORT."
+    ),
+    Diagnosis.WEB_PAGE: f"{_BYPASS} Otherwise, check the port.",
+    Diagnosis.REDIRECTS_TO_TLS: "Connect to that address, with https://.",
     Diagnosis.NODE_CERTIFICATE_UNUSABLE: _RENEWAL_ON_NODE,
     Diagnosis.NODE_CERTIFICATE_EXPIRED: _RENEWAL_ON_NODE,
     Diagnosis.NODE_DISTRUSTS_SERVER: (
@@ -231,7 +264,9 @@ _NEXT_STEPS: Final = {
     Diagnosis.PORT_REQUIRES_TLS: (
         "Set the CA file and a client certificate (--cacert, --cert, --key), or use etcds://."
     ),
-    Diagnosis.PORT_MAY_REQUIRE_TLS: "If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT.",
+    Diagnosis.PORT_MAY_REQUIRE_TLS: (
+        f"{_IF_TUNNEL} If the port requires TLS, use https://. For etcd, write etcd://HOST:PORT."
+    ),
     Diagnosis.PLUGIN_BLOCKS_SOCKET: "Add /ws/cluster to the skip_paths of the gateway's plugin http_access.",
 }
 """These steps replace the general advice for the cause."""
@@ -244,7 +279,7 @@ TOO_MANY_REQUESTS: Final = 429
 TOKEN_REJECTED: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.LOGIN_EXPIRED})
 """A new login may fix these."""
 _MAY_BE_PROXY: Final = frozenset(
-    {Cause.NOT_HELIOS, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE}
+    {Cause.NOT_HELIOS, Cause.INTERCEPTED, Cause.SERVER_ERROR, Cause.NOT_FOUND, Cause.TIMEOUT, Cause.UNREACHABLE}
 )
 _GATEWAY_REASONS: Final = frozenset({Cause.BAD_CREDENTIALS, Cause.NOT_ADMIN, Cause.RAFT_NOT_ENABLED})
 
@@ -299,7 +334,7 @@ def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosi
     server: what the connection was for, as a noun
     The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
     """
-    texts = (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
+    texts = _ON_THE_WAY.get(diagnosis) or (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
     next_step = _NEXT_STEPS.get(diagnosis, texts.next_step).format(server=server)
     title, reason = texts.title.format(server=server), texts.reason.format(server=server)
     title = title[:1].upper() + title[1:]
@@ -318,6 +353,14 @@ def detail_of(text: str, max_characters: int = MAX_DETAIL_CHARACTERS) -> str:
     return line if len(line) <= max_characters else line[: max_characters - 1] + "…"
 
 
+def status_text(status: int) -> str:
+    """Return an HTTP status with its standard phrase, like "403 Forbidden". The server's own phrase is hostile."""
+    try:
+        return f"{status} {HTTPStatus(status).phrase}"
+    except ValueError:
+        return str(status)
+
+
 def may_be_proxy(cause: Cause) -> bool:
     """Return whether a proxy that blocks WebSockets can cause this failure to open one."""
     return cause in _MAY_BE_PROXY
@@ -332,7 +375,10 @@ def diagnose_socket_failure(socket_failure: Failure, status: int | None, rest_fa
     rest_failure: None if the request succeeded
     """
     if rest_failure is None:
-        return Failure(Cause.SOCKET_BLOCKED, socket_failure.detail, diagnosis=socket_failure.diagnosis)
+        # The response refutes every diagnosis that is about the whole address.
+        is_plugin = socket_failure.diagnosis is Diagnosis.PLUGIN_BLOCKS_SOCKET
+        diagnosis = socket_failure.diagnosis if is_plugin else Diagnosis.NONE
+        return Failure(Cause.SOCKET_BLOCKED, socket_failure.detail, diagnosis=diagnosis)
     # The gateway limits only clients that it has authenticated.
     if rest_failure.cause in _GATEWAY_REASONS or status == TOO_MANY_REQUESTS:
         return rest_failure

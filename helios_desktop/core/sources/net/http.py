@@ -7,20 +7,21 @@ from collections.abc import AsyncIterator, Mapping, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from email.utils import mktime_tz, parsedate_tz
+from http import HTTPStatus
 from typing import Any, Final
 
 import aiohttp
 from aiohttp import hdrs
 from aiohttp.abc import ResolveResult
-from yarl import URL
 
 from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.interception import interception, is_web_page
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_request
-from helios_desktop.core.sources.net.proxies import proxy_of
+from helios_desktop.core.sources.net.proxies import Proxy, proxy_of, through
 from helios_desktop.core.sources.net.redaction import Redactor
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 from helios_desktop.core.system.version import PROGRAM, program_version
@@ -102,6 +103,25 @@ class HttpClient:
             opened: aiohttp.ClientWebSocketResponse = await session.ws_connect(url, **route, **options)
             return opened
 
+    def find_interception(self, response: aiohttp.ClientResponse, body: str) -> Failure | None:
+        """Return the failure if a proxy or a web server has sent this response; otherwise None."""
+        address, headers = self._address, response.headers
+        # The API of a gateway only asks for tokens.
+        has_own_login = "bearer" not in headers.get(hdrs.WWW_AUTHENTICATE, "bearer").lower()
+        failure = interception(
+            response.status,
+            headers.get(hdrs.LOCATION, ""),
+            "" if address.is_encrypted else address.host,
+            is_foreign=is_web_page(headers, body) or (has_own_login and not response.ok),
+        )
+        if failure is None:
+            return None
+        # The proxy of the environment can only respond to what it can read.
+        proxy = None if address.is_encrypted or self._loopback_only is not None else proxy_of(address)
+        if proxy is not None and response.status == HTTPStatus.PROXY_AUTHENTICATION_REQUIRED:
+            return proxy.refusal(response.status)
+        return replace(failure, detail=self.redactor.detail(failure.detail + through(proxy)))
+
     @asynccontextmanager
     async def _route(
         self, timeout_s: float, *, has_secret: bool
@@ -111,16 +131,16 @@ class HttpClient:
             session, proxy = self._loopback_only, None
         else:
             session, proxy = self._anywhere, proxy_of(self._address)
-        if proxy is not None and proxy.password:
-            self.redactor.remember(proxy.password)
+        if proxy is not None and proxy.url.password:
+            self.redactor.remember(proxy.url.password)
         try:
             async with asyncio.timeout(timeout_s):
-                yield session, {"proxy": proxy, **self._tls_options()}
+                yield session, {"proxy": proxy and proxy.url, **self._tls_options()}
         except (aiohttp.ClientError, *CONNECT_ERRORS) as error:
             failure = await self._diagnose(error, proxy)
             raise CallError(replace(failure, detail=self.redactor.detail(failure.detail))) from None
 
-    async def _diagnose(self, error: BaseException, proxy: URL | None) -> Failure:
+    async def _diagnose(self, error: BaseException, proxy: Proxy | None) -> Failure:
         failure = failure_of_request(error, self._address, proxy)
         if not self._address.is_encrypted or failure.cause not in {Cause.TLS, Cause.UNREACHABLE}:
             return failure

@@ -4,14 +4,15 @@ import errno
 import os
 import socket
 import ssl
+from dataclasses import replace
 from typing import Final
 
 import aiohttp
-from yarl import URL
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import Failure, detail_of
+from helios_desktop.core.sources.net.proxies import Proxy, through
 from helios_desktop.core.sources.net.tls import TrustError
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
@@ -24,17 +25,19 @@ _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAI
 """The reasons that OpenSSL reports if a server answers a TLS handshake in plain text."""
 
 
-def failure_of_request(error: BaseException, address: Address, proxy: URL | None) -> Failure:
+def failure_of_request(error: BaseException, address: Address, proxy: Proxy | None) -> Failure:
     """Return the failure for an error of a request to `address`, which went through `proxy` if it is not None.
 
     An error of another kind is raised again.
     """
+    if proxy is None:
+        return failure_of_error(error, address)
     if isinstance(error, aiohttp.ClientHttpProxyError):
-        return Failure(Cause.PROXY, f"{error.status} {error.message}")
-    if isinstance(error, aiohttp.ClientConnectorError) and proxy is not None and error.host == proxy.raw_host:
-        proxy_failure = failure_of_error(error, Address("http", error.host, error.port or 80))
-        return Failure(Cause.PROXY, proxy_failure.detail)
-    return failure_of_error(error, address)
+        return proxy.refusal(error.status)
+    if isinstance(error, aiohttp.ClientConnectorError) and error.host == proxy.url.raw_host:
+        return proxy.failure(failure_of_error(error, Address("http", error.host, error.port or 80)).detail)
+    failure = failure_of_error(error, address)
+    return replace(failure, detail=failure.detail + through(proxy))
 
 
 def failure_of_error(error: BaseException, address: Address) -> Failure:
@@ -70,7 +73,14 @@ def failure_of_error(error: BaseException, address: Address) -> Failure:
             cause, text = Cause.UNREACHABLE, type(error).__name__
         case _:
             raise error
+    diagnosis = diagnosis or _tunnel_doubt(cause, address)
     return Failure(cause, detail_of(f"{address.host_and_port}: {text}"), diagnosis=diagnosis)
+
+
+def _tunnel_doubt(cause: Cause, address: Address) -> Diagnosis:
+    """A tunnel refuses connections once it has ended, and closes them while its other end is down."""
+    may_be_tunnel = cause in {Cause.REFUSED, Cause.UNREACHABLE} and address.is_loopback and not address.is_socket
+    return Diagnosis.LOCAL_PORT if may_be_tunnel else Diagnosis.NONE
 
 
 def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:

@@ -38,7 +38,7 @@ _NEEDS_USER: Final = frozenset(
     }
 )
 
-_NEEDS_USER_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS})
+_NEEDS_USER_AT_FIRST: Final = frozenset({Cause.NOT_HELIOS, Cause.INTERCEPTED})
 """At first the address is probably wrong. If it has worked before, the network or the gateway may recover.
 
 A TLS failure is always retried, since the certificates at either end can be renewed at any time.

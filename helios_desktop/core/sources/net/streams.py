@@ -12,14 +12,11 @@ from contextlib import ExitStack
 from typing import Any, Final
 
 from aiohappyeyeballs import start_connection
-from yarl import URL
 
-from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
-from helios_desktop.core.sources.net.proxies import proxy_of
-from helios_desktop.core.sources.net.redaction import Redactor
+from helios_desktop.core.sources.net.proxies import Proxy, proxy_of
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.net.x509 import X509, read_der
 
@@ -27,8 +24,8 @@ HAPPY_EYEBALLS_DELAY_S: Final = 0.25
 """How long to wait before the next IP address of a name is tried in parallel, as in aiohttp."""
 _MAX_RECEIVED_BYTES: Final = 64 * 1024
 _IP_ADDRESS: Final = re.compile(r"[\d.]+|.*:.*")
-_STATUS_LINE: Final = re.compile(rb"HTTP/1\.[01] (\d{3}[^\r\n]*)")
-_END_OF_HEADERS: Final = b"\r\n\r\n"
+STATUS_LINE: Final = re.compile(rb"HTTP/1\.[01] (\d{3})")
+END_OF_HEADERS: Final = b"\r\n\r\n"
 
 
 class Receiver(asyncio.Protocol):
@@ -126,27 +123,30 @@ async def _destination(address: Address) -> dict[str, Any]:
     return {"sock": await start_connection(found, happy_eyeballs_delay=HAPPY_EYEBALLS_DELAY_S)}
 
 
-async def _open_tunnel(proxy: URL, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:
+async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) -> tuple[asyncio.Transport, Receiver]:
     """Return a stream that the proxy forwards, and what has arrived from the server. Raises `CallError`."""
-    server = Address("https" if proxy.scheme == "https" else "http", proxy.raw_host or "", proxy.port or 0)
+    url = proxy.url
+    server = Address("https" if url.scheme == "https" else "http", url.raw_host or "", url.port or 0)
     receiver = Receiver()
     try:
         target = address.host_and_port.encode("ascii" if address.host.isascii() else "idna")
         transport = await _connect(server, receiver, Tls().context() if server.is_encrypted else None, server.host)
     except CONNECT_ERRORS as error:
-        raise CallError(Failure(Cause.PROXY, failure_of_error(error, server).detail)) from None
+        raise CallError(proxy.failure(failure_of_error(error, server).detail)) from None
     on_failure.callback(transport.abort)
     lines = [b"CONNECT %s HTTP/1.1" % target, b"Host: " + target]
-    login = base64.b64encode(f"{proxy.user}:{proxy.password or ''}".encode())
-    if proxy.user:
+    login = base64.b64encode(f"{url.user}:{url.password or ''}".encode())
+    if url.user:
         lines.append(b"Proxy-Authorization: Basic " + login)
-    transport.write(b"\r\n".join(lines) + _END_OF_HEADERS)
-    await receiver.wait_for(_END_OF_HEADERS)
-    headers, has_end, receiver.received = receiver.received.partition(_END_OF_HEADERS)
-    status = _STATUS_LINE.match(headers)
+    transport.write(b"\r\n".join(lines) + END_OF_HEADERS)
+    await receiver.wait_for(END_OF_HEADERS)
+    headers, has_end, receiver.received = receiver.received.partition(END_OF_HEADERS)
+    status = STATUS_LINE.match(headers)
     if status is None or not has_end:
-        raise CallError(Failure(Cause.PROXY, detail_of(f"{server.host_and_port}: no valid response")))
+        raise CallError(proxy.failure(f"{server.host_and_port}: no valid response"))
     if not status[1].startswith(b"2"):
-        redactor = Redactor(proxy.password or "", login.decode())
-        raise CallError(Failure(Cause.PROXY, redactor.detail(status[1].decode(errors="replace"))))
+        raise CallError(proxy.refusal(int(status[1])))
+    if b"text/html" in headers.lower() and re.search(rb"(?i)content-length: *[1-9]", headers):
+        # A response that opens a tunnel has no content (RFC 9110 §9.3.6).
+        raise CallError(proxy.failure("it sent a web page"))
     return transport, receiver

@@ -21,7 +21,9 @@ _SSH_ERRORS: Final = (
     (Cause.SSH_UNUSABLE, Diagnosis.NONE, r"no matching [\w ]+ found"),
     # A jump host gives the reason before the last line.
     (Cause.SSH_UNREACHABLE, Diagnosis.SSH_UNKNOWN_HOST, r"(?<=ssh: )Could not resolve .*"),
+    (Cause.SSH_UNREACHABLE, Diagnosis.SSH_NO_FORWARDING, r"(?<=open failed: )administratively prohibited"),
     (Cause.SSH_UNREACHABLE, Diagnosis.NONE, r"(?<=open failed: ).*|(?<=ssh: )connect to .*"),
+    (Cause.SSH_UNREACHABLE, Diagnosis.SSH_CLOSED_EARLY, r"(?<=_identification: ).*Connection (closed|reset).*"),
 )
 _SUDO_ERRORS: Final = {
     "must have a tty": Failure(

@@ -205,11 +205,31 @@ class SshMachine:
             if name in settings:
                 yield f"-o{name}={value}"
 
+    async def _join_users_master(self) -> Master | None:
+        """Return a shell over the user's open ControlMaster; None if there is none that works."""
+        path = self._settings.get("controlpath", "")
+        # A ControlPath that does not depend on the host name leads to the named machine, and not to its peer.
+        if not path or (self.peer and path == (await self._read_settings(self.address.host)).get("controlpath")):
+            return None
+        with contextlib.suppress(CallError):
+            async with contextlib.AsyncExitStack() as on_failure:
+                master = Master(lambda _question: None, path)
+                on_failure.push_async_callback(master.close)
+                await master.start(("--", "master"))
+                await master.ping(QUERY_TIMEOUT_S)
+                self._own_name = await self._find_own_name(master) if self.peer else ""
+                on_failure.pop_all()
+                return master
+        return None
+
     async def _start_master(self, conversation: Conversation) -> Master:
         if sys.platform == "win32":
             detail = "the ssh of Windows cannot share a connection"
             raise CallError(Failure(Cause.SSH_UNUSABLE, detail, diagnosis=Diagnosis.SSH_OF_WINDOWS))
         self._settings = await self._read_settings()
+        return await self._join_users_master() or await self._start_own_master(conversation)
+
+    async def _start_own_master(self, conversation: Conversation) -> Master:
         questions: asyncio.Queue[SshQuestion] = asyncio.Queue()
         is_waiting = needs_codes = False
 
@@ -307,7 +327,7 @@ class PasswordNeededError(Exception):
 def session_failure(error: NotStartedError) -> Failure:
     """Return why a command without sudo did not start."""
     if error.is_refused_by_sshd:
-        return Failure(Cause.SSH_UNREACHABLE, "sshd refused another session", diagnosis=Diagnosis.SSH_SESSION_LIMIT)
+        return Failure(Cause.SSH_UNREACHABLE, "it refused another session", diagnosis=Diagnosis.SSH_SESSION_LIMIT)
     return Failure(Cause.SSH_UNREACHABLE, str(error))
 
 

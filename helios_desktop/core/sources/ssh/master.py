@@ -1,14 +1,18 @@
 """One login: an `ssh` that is the master of a shared connection, and runs a shell without privileges.
 
 The shell answers small queries. They need no session of their own, so they add nothing to the machine's auth log.
+If the user has an open ControlMaster, the shell and the channels are its clients instead. That master gets no control
+command and no listening forward, so it stays as it was.
 """
 
 import asyncio
 import contextlib
 import itertools
+import math
 import secrets
 import shlex
 import socket
+import time
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
@@ -22,6 +26,8 @@ from helios_desktop.core.sources.ssh.process import Process
 QUERY_TIMEOUT_S: Final = 10.0
 START_TIMEOUT_S: Final = 60.0
 """sudo can wait long for DNS or a directory server."""
+_MAX_SILENCE_S: Final = 6.0
+"""The user's master may lack keepalives, so it is left after the time that our own keepalives allow."""
 _MAX_OUTPUT_BYTES: Final = 2**20
 _MAX_GREETING_BYTES: Final = 2**16
 _SILENT: Final = Failure(Cause.SSH_UNREACHABLE, "the machine does not respond")
@@ -91,9 +97,12 @@ class _Query:
 class Master:
     """Call `start`, and in the end `close`. Failures are raised as `CallError`. What the machine sends is hostile."""
 
-    def __init__(self, on_question: Callable[[SshQuestion], None]) -> None:
+    def __init__(self, on_question: Callable[[SshQuestion], None], control_path: str = "") -> None:
+        """`control_path` is the socket of the user's own master, to use instead of a new login."""
         self.askpass = Askpass(on_question)
-        self._socket = str(self.askpass.folder / "master")
+        self._socket = (control_path or str(self.askpass.folder / "master")).replace("%", "%%")
+        self._is_borrowed = bool(control_path)
+        self._silent_since_s: float | None = None
         self._marker = f"helios-{secrets.token_hex(4)}"
         self._numbers = itertools.count()
         self._queries: dict[str, _Query] = {}
@@ -111,7 +120,8 @@ class Master:
         await guard.start(("/bin/sh", "-c", _GUARD, str(self.askpass.folder)))
         self._cleanup.push_async_callback(guard.finish)
         self._cleanup.callback(guard.input.close)
-        command = ("ssh", *_OPTIONS, *_MASTER_OPTIONS, "-oLogLevel=INFO", "-S", self._socket, *destination)
+        role = _CHANNEL_OPTIONS if self._is_borrowed else _MASTER_OPTIONS
+        command = ("ssh", *_OPTIONS, *role, "-oLogLevel=INFO", "-S", self._socket, *destination)
         await self._process.start((*command, "env LC_ALL=C sh"), self.askpass.variables)
         guard.input.write(f"{self._process.id}\n".encode())
         self._cleanup.push_async_callback(self._end)
@@ -143,6 +153,7 @@ class Master:
     async def _query(self, command: str, timeout_s: float | None) -> list[str]:
         tag = f"{self._marker}-{next(self._numbers)}"
         query = self._queries[tag] = _Query()
+        self._silent_since_s = self._silent_since_s or time.monotonic()
         try:
             if self.failure is None:
                 if not self._process.input.is_closing():
@@ -150,6 +161,8 @@ class Master:
                 async with asyncio.timeout(timeout_s):
                     await query.done.wait()
         except TimeoutError:
+            if self._is_borrowed and time.monotonic() - (self._silent_since_s or math.inf) >= _MAX_SILENCE_S:
+                self._process.terminate()
             raise CallError(_SILENT) from None
         finally:
             del self._queries[tag]
@@ -159,6 +172,7 @@ class Master:
         return query.lines
 
     def _on_output(self, data: bytes) -> None:
+        self._silent_since_s = None
         *lines, rest = (self._unfinished_line + data).split(b"\n")
         self._unfinished_line = rest[-4096:]
         for line in lines:

@@ -18,7 +18,9 @@ from grpclib.const import Cardinality, Handler, Status
 from grpclib.exceptions import GRPCError
 from grpclib.server import Server, Stream
 
-from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase, connection_change, tick
 from helios_desktop.core.sources.etcd.responses import METRICS, STATUS
 from helios_desktop.core.sources.etcd.routes.choice import open_route
 from helios_desktop.core.sources.etcd.rpc.calls import Call
@@ -175,6 +177,14 @@ class Watched:
         """The phases of the connection."""
         changes = [connection_change(one) for one in self.observations if one.kind is Kind.CONNECTION]
         return [(change.phase, change.cause) for change in changes]
+
+    @property
+    def state(self) -> ClusterState:
+        """The state after all observations and a tick."""
+        state = ClusterState(now_ns=self.observations[0].received_ns)
+        for observation in (*self.observations, tick(self.observations[-1].received_ns)):
+            state, _events = fold(state, observation)
+        return state
 
     @property
     def has_metrics(self) -> bool:

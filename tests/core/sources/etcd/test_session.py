@@ -3,14 +3,17 @@
 import time
 from dataclasses import replace
 from typing import Any
+from unittest.mock import AsyncMock
 
 import pytest
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
 
+from helios_desktop.core.alerts.conditions import find_conditions
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Cause, Phase, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.common_check_steps import prepare_steps
 from helios_desktop.core.sources.check_results import CheckStep
@@ -195,3 +198,21 @@ async def test_odd_response_is_a_connection_problem_and_polling_continues(odd: R
     async with watching(FakeMember(status_of(2), odd, status_of(3))) as watched:
         await watched.until(lambda: "3" in watched.leaders)
     assert [phase for phase, _cause in watched.phases] == [Phase.CONNECTING, Phase.LIVE, Phase.BACKOFF, Phase.LIVE]
+
+
+@pytest.mark.parametrize("is_tunnel", [True, False])
+async def test_end_of_a_tunnel_is_critical_but_blames_no_member(is_tunnel: bool) -> None:
+    member = FakeMember()
+    member.members, member.urls = {}, ["http://127.0.0.1:1"] if is_tunnel else []
+    async with watching(member) as watched:
+        await watched.more_statuses()
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(EtcdClient, "read", AsyncMock(side_effect=CallError(Failure(Cause.REFUSED))))
+            await watched.until(lambda: watched.phases[-1] == (Phase.BACKOFF, Cause.REFUSED))
+    state = watched.state
+    for _second in range(10):
+        state, _events = fold(state, tick(state.now_ns + NS))
+    [condition] = find_conditions(state).conditions
+    assert condition.severity is Severity.CRITICAL
+    for text in (condition.text, f"{state.health.headline} {state.health.detail}"):
+        assert ("tunnel" in text, "stopped" in text) == (is_tunnel, not is_tunnel)

@@ -111,7 +111,7 @@ async def test_retry_after_delays_the_next_login(headers: dict[str, str]) -> Non
         await watcher.until_phase(Phase.LIVE)
 
 
-@pytest.mark.parametrize("body", ["<html>hello</html>", "[]", '{"token":5}', '{"token":""}', '{"token":"a\\nb"}'])
+@pytest.mark.parametrize("body", ["hello", "[]", '{"token":5}', '{"token":""}', '{"token":"a\\nb"}'])
 async def test_invalid_login_response_is_not_a_helios_gateway(body: str) -> None:
     gateway = SmallGateway()
     gateway.login_answers.append((200, body))
@@ -126,7 +126,7 @@ async def test_password_is_not_sent_after_a_redirect() -> None:
     gateway.login_answers.append((307, ""))
     async with served(gateway) as address, watched(address) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
-    assert (change.cause, change.detail) == (Cause.NOT_HELIOS, "307 redirects to another address")
+    assert (change.cause, change.detail) == (Cause.INTERCEPTED, "307 redirects to another address")
     assert gateway.calls == ["POST /api/v1/auth/login"]
 
 

@@ -278,4 +278,4 @@ async def test_server_that_returns_its_start_page_is_not_a_helios_gateway() -> N
     alone = Credentials(token="given-token-of-the-user")
     async with served(gateway) as address, watched(address, credentials=alone) as (watcher, _session):
         change = await watcher.until_phase(Phase.REJECTED)
-    assert (change.cause, change.detail) == (Cause.NOT_HELIOS, "400 <!DOCTYPE html>")
+    assert (change.cause, change.detail) == (Cause.NOT_HELIOS, "400 Bad Request")

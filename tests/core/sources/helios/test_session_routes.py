@@ -72,7 +72,7 @@ async def test_proxy_error_is_reported_without_the_password(
         monkeypatch.setenv("HTTPS_PROXY", f"http://ada:wrong-secret@{where}")
         async with watched(Address("https", INTERNAL, 8443), tls=trusting(authority)) as (watcher, _session):
             change = await watcher.until_phase(Phase.BACKOFF)
-    assert (change.cause, change.detail) == (Cause.PROXY, "407 Proxy Authentication Required")
+    assert (change.cause, change.detail) == (Cause.PROXY, "407 Proxy Authentication Required; set by HTTPS_PROXY")
 
 
 @pytest.mark.parametrize(
@@ -111,8 +111,8 @@ async def test_an_https_proxy_that_is_not_trusted_is_reported(
         ("https://gw.example.com", "*", False),
         ("https://gw.example.com", "other.org, example.com", False),
         ("https://gw.example.com", ".EXAMPLE.com", False),
-        ("https://gw.example.com", "*.example.com", False),
-        ("https://gw.example.com:8443", "gw.example.com:8443", False),
+        ("https://gw.example.com", "*.example.com", True),
+        ("https://gw.example.com:8443", "gw.example.com:8443", True),
         ("https://gw.example.com:8443", "gw.example.com:443", True),
         ("https://gw.example.com", "ample.com", True),
         ("https://10.1.2.3", "10.0.0.0/8", False),
@@ -152,7 +152,7 @@ async def test_password_is_not_sent_over_http_to_a_remote_host_name(name: str, m
 
 
 async def test_password_is_sent_over_http_to_a_local_host_name(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("HTTP_PROXY", "http://127.0.0.1:1")  # it could resolve to another machine
+    monkeypatch.setenv("http_proxy", "http://127.0.0.1:1")  # it could resolve to another machine
     async with served(SmallGateway()) as address:
         resolve_to(monkeypatch, "127.0.0.1")
         async with watched(replace(address, host="gw.example.com")) as (watcher, _session):

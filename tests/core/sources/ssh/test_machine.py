@@ -3,6 +3,7 @@
 import asyncio
 import os
 import sys
+import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -253,3 +254,34 @@ async def test_passwords_are_forgotten_after_the_last_user(monkeypatch: pytest.M
     machines.questions.known[Secret("sudo")] = PASSWORD
     await machines.release("user")
     await until(lambda: not machines.questions.known)
+
+
+async def run_ssh(*arguments: str) -> int:
+    return await (await asyncio.create_subprocess_exec("ssh", *arguments, stdin=asyncio.subprocess.DEVNULL)).wait()
+
+
+async def test_control_master_of_the_user_is_used_for_its_own_host_only_and_stays_open(laptop: Laptop) -> None:
+    first, second = laptop.add_node("cp1"), laptop.add_node("cp2")
+    # The path of a socket must be short.
+    with tempfile.TemporaryDirectory() as folder:
+        laptop.configure("ControlMaster auto", f"ControlPath {folder}/shared", "ControlPersist yes")
+        assert await run_ssh("cp1", "true") == 0
+        try:
+            async with machines_of(None, "Prod", "Prod>cp2") as machines:
+                for machine, node in zip(machines, (first, second), strict=True):
+                    await become_root(machine)
+                    assert await (await machine.log_in()).query("cat /etc/node; echo") == [str(node.folder)]
+            await until(lambda: "sh " not in first.processes().values())
+            assert await run_ssh("cp1", "true") == 0
+            assert len(first.log("Accepted")) == 1
+        finally:
+            await run_ssh("-O", "exit", "cp1")
+        async with machines_of(None, "Prod") as machines:
+            await become_root(machines[0])
+        assert len(first.log("Accepted")) == 2
+
+
+async def test_connection_that_is_closed_before_the_login_names_max_startups(laptop: Laptop) -> None:
+    laptop.configure("ProxyCommand sh -c 'read greeting; echo Exceeded MaxStartups'")
+    async with machines_of(None, "Prod") as machines:
+        assert "Check MaxStartups" in await message_of(machines[0], Cause.SSH_UNREACHABLE)

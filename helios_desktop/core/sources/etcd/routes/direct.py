@@ -15,7 +15,13 @@ from helios_desktop.core.sources.etcd.etcdctl import etcdctl_options
 from helios_desktop.core.sources.etcd.node_log import LogRequest, NodeLog, read_here
 from helios_desktop.core.sources.etcd.responses import Member, split_url
 from helios_desktop.core.sources.etcd_distributions import CLIENT_PORTS, DEFAULT_PORT, METRICS_PORTS, MetricsPort
-from helios_desktop.core.sources.net.address import Address, AddressError, socket_address, split_location
+from helios_desktop.core.sources.net.address import (
+    WILDCARD_HOSTS,
+    Address,
+    AddressError,
+    socket_address,
+    split_location,
+)
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, EXPIRED, failure_of_error
@@ -190,6 +196,24 @@ def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bo
 def has_log_here(address: Address) -> bool:
     """Return whether the log of this machine's etcd is that of the member at an address."""
     return sys.platform == "linux" and address.port in CLIENT_PORTS and _is_this_machine(address)
+
+
+def is_forwarded(address: Address, member: Member) -> bool:
+    """Return whether an address at which a member has responded is a tunnel or a forwarded port.
+
+    It is if the member advertises only other ports, or if it is a loopback address and the member runs elsewhere.
+    """
+    clients = _addresses(member.client_urls)
+    if address.is_ssh or address.is_socket or not clients:
+        return False
+    if all(client.port != address.port for client in clients):
+        return True
+    # Wherever a member runs, it can advertise loopback.
+    hosts = [url for url in (*clients, *_addresses(member.peer_urls)) if not url.is_loopback]
+    hosts = [url for url in hosts if url.host not in WILDCARD_HOSTS]
+    own_name = socket.gethostname().partition(".")[0]
+    is_here = not hosts or any(_is_this_machine(url) or url.host.partition(".")[0] == own_name for url in hosts)
+    return address.is_loopback and not is_here
 
 
 def _is_this_machine(address: Address) -> bool:

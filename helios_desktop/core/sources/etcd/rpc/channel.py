@@ -14,6 +14,7 @@ from helios_desktop.core.model.formatting import size_text
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.etcd.routes.route import Route, Stream
 from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.etcd.rpc.web_server import find_http_1_proxy
 from helios_desktop.core.sources.net.failures import CallError, Failure
 
 MAX_RESPONSE_BYTES: Final = 256 * 1024
@@ -120,6 +121,7 @@ class _Protocol(H2Protocol):
 class GrpcChannel(Channel):
     """A gRPC connection that is opened once, and is not opened again after it was lost. `close` it in any case."""
 
+    _route: Route
     _stream: Stream
 
     def __init__(self, authority: str, *, is_encrypted: bool) -> None:
@@ -130,6 +132,7 @@ class GrpcChannel(Channel):
 
     async def open(self, route: Route) -> None:
         """Connect. Raises `CallError`."""
+        self._route = route
         self._stream = await route.open_api(self._h2)
 
     async def _create_connection(self) -> H2Protocol:
@@ -162,6 +165,8 @@ class GrpcChannel(Channel):
 
     async def explain(self) -> Failure:
         """Return why the connection was lost."""
+        if self._h2.failure is _NOT_GRPC:
+            return await find_http_1_proxy(self._route, self._authority) or _NOT_GRPC
         return self._h2.failure or await self._stream.explain(self._h2.error)
 
     def close(self) -> None:

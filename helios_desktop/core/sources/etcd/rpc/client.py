@@ -17,8 +17,10 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.etcd.routes.route import Route
 from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.etcd.rpc.channel import GrpcChannel
+from helios_desktop.core.sources.etcd.rpc.web_server import find_http_2_proxy
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.sources.net.proxies import proxy_of, through
 from helios_desktop.core.sources.net.redaction import Redactor
 
 STATUS_TIMEOUT_S: Final = 3.0
@@ -86,7 +88,7 @@ class EtcdClient:
                         await self._log_in()
                 response = await self._call(call, request, timeout_s)
         except GRPCError as error:
-            raise CallError(self._failure(error)) from None
+            raise CallError(find_http_2_proxy(error.message or "") or self._failure(error)) from None
         _check_lengths(response)
         text = msgspec.json.encode(MessageToDict(response, preserving_proto_field_name=True)).decode()
         return self._redactor.data(text)
@@ -121,7 +123,9 @@ class EtcdClient:
         except TimeoutError:
             if not self._route.keeps_streams:
                 await self.close()
-            raise CallError(Failure(Cause.TIMEOUT, f"{self._endpoint.address.name}: no response in time")) from None
+            address = self._endpoint.address
+            detail = f"{address.name}: no response in time{through(proxy_of(address))}"
+            raise CallError(Failure(Cause.TIMEOUT, detail)) from None
 
     async def _connect(self) -> GrpcChannel:
         """Return the open connection, or a new one. A timeout of the caller does not end the attempt.

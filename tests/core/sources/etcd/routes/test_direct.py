@@ -57,7 +57,7 @@ async def test_proxy_forwards_the_stream_which_carries_secrets_only_with_tls(
 ) -> None:
     server, port = await serving(is_encrypted=is_encrypted)
     async with server, proxied(port, "ada:secret") as (proxy, where):
-        monkeypatch.setenv("ALL_PROXY", f"http://ada:secret@{where}")
+        monkeypatch.setenv("https_proxy", f"http://ada:secret@{where}")
         route, client = route_to(f"etcd{'s' * is_encrypted}://etcd.internal", trusting(AUTHORITY)), Receiver()
         stream = await route.open_api(client)
         await client.wait_for(b"the end")
@@ -70,7 +70,8 @@ async def test_proxy_forwards_the_stream_which_carries_secrets_only_with_tls(
 async def test_failure_of_the_proxy_says_nothing_about_the_member(monkeypatch: pytest.MonkeyPatch) -> None:
     async with proxied(1, "ada:secret") as (_proxy, where):
         monkeypatch.setenv("HTTPS_PROXY", f"http://ada:wrong@{where}")
-        assert await failure_of(route_to("etcds://one")) == Failure(Cause.PROXY, "407 Proxy Authentication Required")
+        message = str((await failure_of(route_to("etcds://one"))).message())
+        assert "(407 Proxy Authentication Required; set by HTTPS_PROXY). The proxy wants its own login" in message
     assert (await failure_of(route_to("etcds://one"))).cause is Cause.PROXY
 
 
@@ -122,3 +123,24 @@ def test_route_works_on_the_event_loop_of_the_gateway(host: str, monkeypatch: py
         assert (await failure_of(route)).cause is (Cause.PROXY if host == "etcd.internal" else Cause.REFUSED)
 
     pytest.importorskip("uvloop").run(connect())
+
+
+@pytest.mark.parametrize(
+    ("address", "client", "peer", "is_tunnel"),
+    [
+        ("127.0.0.1:12379", "127.0.0.1:2379", "127.0.0.1", True),
+        ("127.0.0.1:2379", "etcd-0.etcd:2379", "etcd-0.etcd", True),
+        ("127.0.0.1:2379", "localhost:2379", "198.51.100.7", True),
+        ("bastion:12379", "198.51.100.7:2379", "198.51.100.7", True),
+        ("127.0.0.1:2379", "localhost:2379", "localhost", False),
+        ("127.0.0.1:2379", "0.0.0.0:2379", "localhost", False),
+        ("127.0.0.1:2379", "here.example:2379", "here.example", False),
+        ("cp1:2379", "198.51.100.7:2379", "198.51.100.7", False),
+    ],
+)
+def test_tunnel_is_an_address_that_cannot_be_the_members_own(
+    address: str, client: str, peer: str, is_tunnel: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("socket.gethostname", lambda: "here")
+    member = Member(client_urls=(f"http://{client}",), peer_urls=(f"http://{peer}:2380",))
+    assert direct.is_forwarded(parse_address(f"etcd://{address}"), member) is is_tunnel

@@ -16,6 +16,7 @@ from pathlib import Path
 import pytest
 import trustme
 
+from helios_desktop.core.cluster.headline import metrics_advice
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Kind, Phase, connection_change
 from helios_desktop.core.monitor.clock import make_clock
@@ -23,7 +24,7 @@ from helios_desktop.core.monitor.cluster_check import ClusterCheck, keep_logins
 from helios_desktop.core.monitor.connection_check import check
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_address, parse_addresses
-from helios_desktop.core.sources.etcd.responses import CERTIFICATE, Member
+from helios_desktop.core.sources.etcd.responses import CERTIFICATE, SESSION_LIMIT, Member
 from helios_desktop.core.sources.etcd.routes.ssh_route import SshRoute
 from helios_desktop.core.sources.net.address import parse_jump_hosts
 from helios_desktop.core.sources.net.credentials import Credentials
@@ -351,3 +352,17 @@ async def test_jump_host_replaces_that_of_the_configuration(laptop: Laptop) -> N
     tested = ClusterCheck(ClusterConfig("", parse_addresses("ssh://cp1"), Credentials(), jump_hosts=jump_hosts))
     await tested.run()
     assert "connect to host bastion" in tested.failures[tested.config.address].text
+
+
+@pytest.mark.real_server
+async def test_max_sessions_is_named_if_it_prevents_the_status_or_the_metrics(laptop: Laptop) -> None:
+    node = install(laptop.add_node("cp1"))
+    async with serving() as member:
+        node.configure_sshd("MaxSessions 1", "AllowTcpForwarding no")
+        async with session_with(endpoint_of(member)) as watched:
+            assert "Raise MaxSessions" in await message_of(watched, Cause.SSH_UNREACHABLE)
+        node.configure_sshd("MaxSessions 2", "AllowTcpForwarding no")
+        async with session_with(endpoint_of(member)) as watched:
+            await watched.until(lambda: any(seen.source == SESSION_LIMIT for seen in watched.observations))
+    [observer] = watched.state.observers.values()
+    assert "Raise MaxSessions" in metrics_advice(observer)

@@ -1,0 +1,50 @@
+"""Recognizes the HTTP responses that a proxy or a web server sends instead of the server. They are never quoted."""
+
+import re
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Final
+
+from yarl import URL
+
+from helios_desktop.core.model.observation import Cause, Diagnosis
+from helios_desktop.core.sources.net.failures import Failure, detail_of, status_text
+
+_MARKUP: Final = re.compile(r"\A[\s\ufeff]*<|<(html|body|h1)\b", re.IGNORECASE)
+_HOST: Final = re.compile(r"[\w.:-]+", re.ASCII)
+
+
+def is_web_page(headers: Mapping[str, str], body: str) -> bool:
+    """Return whether a response is HTML, which neither a gateway's API nor etcd sends."""
+    is_declared = "html" in headers.get("Content-Type", "").lower() and not body.lstrip().startswith("{")
+    return is_declared or _MARKUP.search(body) is not None
+
+
+def interception(status: int, location: str = "", host: str = "", *, is_foreign: bool) -> Failure | None:
+    """Return the failure for a response of a proxy; None if the response does not show that there is one.
+
+    location:   the header of a redirect. Only its scheme and host are shown, since the rest can contain a secret
+    host:       the host that got the request, if that was not encrypted
+    is_foreign: the server does not send responses of this form, such as web pages
+    """
+    text = status_text(status)
+    if 300 <= status < 400:
+        return _redirect(status, location, host)
+    if is_foreign and status in {502, 503, 504}:
+        return Failure(Cause.SERVER_ERROR, text, diagnosis=Diagnosis.BAD_GATEWAY)
+    if status in {407, 511} or (is_foreign and status in {401, 403}):
+        return Failure(Cause.INTERCEPTED, text)
+    if is_foreign and status == 200:
+        return Failure(Cause.INTERCEPTED, "it sent a web page", diagnosis=Diagnosis.WEB_PAGE)
+    return None
+
+
+def _redirect(status: int, location: str, host: str) -> Failure:
+    target, diagnosis = "another address", Diagnosis.NONE
+    with suppress(ValueError):
+        url = URL(location)
+        if _HOST.fullmatch(url.raw_host or "") and url.scheme in {"", "http", "https"}:
+            target = f"{url.scheme}://{url.host_port_subcomponent}".removeprefix("://")
+            if (url.scheme, url.raw_host) == ("https", host):
+                diagnosis = Diagnosis.REDIRECTS_TO_TLS
+    return Failure(Cause.INTERCEPTED, detail_of(f"{status} redirects to {target}"), diagnosis=diagnosis)

@@ -1,0 +1,49 @@
+"""A proxy that responds instead of a gateway or a member is named, and its page is not shown."""
+
+from contextlib import AsyncExitStack
+
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import RawTestServer
+
+from helios_desktop.core.sources.etcd.rpc.calls import Call
+from helios_desktop.core.sources.helios.client import GatewayClient
+from helios_desktop.core.sources.helios.rest import RestCall
+from helios_desktop.core.sources.net.address import Address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.net.failures import CallError
+from tests.core.sources.etcd.fake_member import client_of
+
+
+@pytest.mark.parametrize(
+    ("status", "expected"),
+    [
+        (302, "redirects to https://login.example)"),
+        (200, "its own login"),
+        (401, "its own login"),
+        (403, "its own login"),
+        (407, "its own login"),
+        (502, "A proxy on the way cannot reach"),
+        (404, "Check"),
+    ],
+)
+async def test_page_of_a_proxy_is_explained_for_each_kind_of_request(status: int, expected: str) -> None:
+    async def respond(_request: web.BaseRequest) -> web.Response:
+        headers = {"Location": "https://login.example/start?state=hidden"}
+        return web.Response(status=status, text="<html>hidden</html>", content_type="text/html", headers=headers)
+
+    async with RawTestServer(respond) as server, AsyncExitStack() as stack:
+        endpoint = Endpoint(Address("http", "127.0.0.1", server.port or 0), Credentials("ada", "secret"))
+        gateway, member = GatewayClient(endpoint), await stack.enter_async_context(client_of(endpoint))
+        stack.push_async_callback(gateway.close)
+        response = await gateway.read(next(iter(RestCall)), "token")
+        assert response.failure is not None
+        failures = [response.failure]
+        for request in (gateway.log_in("/login"), gateway.open_socket("token"), member.read(Call.STATUS)):
+            with pytest.raises(CallError) as raised:
+                await request
+            failures.append(raised.value.failure)
+    for failure in failures:
+        assert expected in str(failure.message())
+        assert "hidden" not in f"{failure.message()} {response.text}"

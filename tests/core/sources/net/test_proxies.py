@@ -1,0 +1,60 @@
+"""Which variable chooses the proxy. The expected values are what curl 7.88 and etcdctl 3.5 did."""
+
+import pytest
+
+from helios_desktop.core.sources.net.address import Address, Scheme
+from helios_desktop.core.sources.net.proxies import proxy_of
+
+VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
+
+
+@pytest.fixture(autouse=True)
+def environment(monkeypatch: pytest.MonkeyPatch) -> None:
+    for name in VARIABLES:
+        monkeypatch.setenv(name, "proxy:3128")
+    for name in ("no_proxy", "NO_PROXY"):
+        monkeypatch.delenv(name, raising=False)
+
+
+@pytest.mark.parametrize(
+    ("source", "scheme", "expected"),
+    [
+        ("", "http", ["http_proxy", "all_proxy", "ALL_PROXY"]),
+        ("", "https", ["https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY"]),
+        ("etcd", "http", ["HTTPS_PROXY", "https_proxy"]),
+        ("etcd", "https", ["HTTPS_PROXY", "https_proxy"]),
+        ("etcd", "ssh", []),
+    ],
+)
+def test_order_of_the_variables(
+    source: str, scheme: Scheme, expected: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    used = []
+    while proxy := proxy_of(Address(scheme, "db", 2379, source=source)):
+        used.append(proxy.variable)
+        monkeypatch.setenv(proxy.variable, "")
+    assert used == expected
+
+
+@pytest.mark.parametrize(
+    ("host", "lower", "upper", "direct"),
+    [
+        ("a.corp.test", "corp.test", "", ["curl", "etcdctl"]),
+        ("a.corp.test", "", ".corp.test", ["curl", "etcdctl"]),
+        ("a.corp.test", "*", "x", ["curl"]),
+        ("a.corp.test", "*.corp.test", "", ["etcdctl"]),
+        ("a.corp.test", ".a.corp.test", "", ["curl"]),
+        ("a.corp.test", "a.corp.test:2379", "", ["etcdctl"]),
+        ("a.corp.test", "x,*", "", ["etcdctl"]),
+        ("a.corp.test", "x corp.test", "", ["curl"]),
+        ("a.corp.test", "corp.test.", "", ["curl"]),
+        ("10.9.0.1", "10.0.0.0/8", "", ["curl", "etcdctl"]),
+        ("10.9.0.1", "10.9.0.1:2379", "", ["etcdctl"]),
+        ("10.9.0.1", "0.1", "", []),
+    ],
+)
+def test_no_proxy(host: str, lower: str, upper: str, direct: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("no_proxy", lower)
+    monkeypatch.setenv("NO_PROXY", upper)
+    tools = {"curl": Address("https", host, 2379), "etcdctl": Address("https", host, 2379, source="etcd")}
+    assert [tool for tool, address in tools.items() if proxy_of(address) is None] == direct
