@@ -33,7 +33,9 @@ _PHRASES: Final = {
     CheckStep.METRICS: ("Metrics received", "No metrics received"),
 }
 """If a step passed, and if it failed. Without a phrase, a step that passed is only in the details."""
-_TITLES: Final = {
+_TITLES: Final[dict[Cause | Diagnosis, str]] = {
+    Diagnosis.SSH_SESSION_LIMIT: "sshd allows too few sessions",
+    Cause.INTERCEPTED: "A proxy or web server responded",
     Cause.SSH_UNREACHABLE: "SSH connection failed",
     Cause.SUDO: "SSH works, but sudo failed",
     Cause.NO_ETCD: "No etcd found",
@@ -215,6 +217,10 @@ def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
         yield SummaryRow(mark, member.id, f"etcd {version}" if version and state.server == "member" else version, text)
 
 
+def _short_title(failure: CheckResult, title: str) -> str:
+    return _TITLES.get(failure.diagnosis) or _TITLES.get(failure.cause, title)
+
+
 def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     config = check.config
     address, failure = next(iter(check.failures.items()))
@@ -230,7 +236,7 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
         re.search(rf"host(name)? {re.escape(address.host)}[: ]", rest) for address in config.jump_hosts
     )
     field = "jump_host" if is_at_jump_host else _field_of(failure, address)
-    title = "Jump host does not respond" if is_at_jump_host else _TITLES.get(failure.cause, title)
+    title = "Jump host does not respond" if is_at_jump_host else _short_title(failure, title)
     summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure), field=field)
     if summary.field in {"username", "password"} and not (config.credentials.has_login or config.credentials.token):
         if failure.cause is Cause.BAD_CREDENTIALS:

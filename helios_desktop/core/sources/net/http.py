@@ -145,7 +145,8 @@ class HttpClient:
         if not self._address.is_encrypted or failure.cause not in {Cause.TLS, Cause.UNREACHABLE}:
             return failure
         if failure.cause is Cause.TLS or isinstance(error, aiohttp.ClientConnectorError):
-            return await diagnose(error, self._address, self._tls)
+            failure = await diagnose(error, self._address, self._tls)
+            return replace(failure, detail=failure.detail + through(proxy))
         return await diagnose_closed(self._address, self._tls) or failure
 
     def _tls_options(self) -> dict[str, Any]:

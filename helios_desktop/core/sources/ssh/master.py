@@ -266,6 +266,9 @@ class Master:
     async def _end_channels(self, channels: Sequence[SshChannel]) -> None:
         for channel in channels:
             channel.process.terminate()
+            # The master holds the other end, and the user's master can hang without ending.
+            with contextlib.suppress(OSError):
+                channel.socket.shutdown(socket.SHUT_RDWR)
         await asyncio.gather(*(channel.process.finish() for channel in channels))
         self._channels.difference_update(channels)
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import signal
 import sys
 import tempfile
 from collections.abc import AsyncIterator
@@ -279,6 +280,28 @@ async def test_control_master_of_the_user_is_used_for_its_own_host_only_and_stay
         async with machines_of(None, "Prod") as machines:
             await become_root(machines[0])
         assert len(first.log("Accepted")) == 2
+
+
+async def test_control_master_that_hangs_is_left(laptop: Laptop, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.core.sources.ssh.master._MAX_SILENCE_S", 0)
+    laptop.add_node("cp1")
+    with tempfile.TemporaryDirectory() as folder:
+        laptop.configure(f"ControlPath {folder}/shared")
+        shared = await asyncio.create_subprocess_exec("ssh", "-nMN", "cp1")
+        try:
+            await until(Path(folder, "shared").exists)
+            async with machines_of(None, "Prod") as machines:
+                master = await machines[0].log_in()
+                channel = await master.open_command("cat")
+                shared.send_signal(signal.SIGSTOP)
+                with pytest.raises(CallError):
+                    await master.ping(0)
+                await until(lambda: master.failure)
+            with channel.socket:
+                assert channel.socket.recv(1) == b""
+        finally:
+            shared.kill()
+            await shared.wait()
 
 
 async def test_connection_that_is_closed_before_the_login_names_max_startups(laptop: Laptop) -> None:
