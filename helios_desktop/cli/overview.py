@@ -6,6 +6,7 @@ from typing import Final, TextIO
 from helios_desktop.cli.event_lines import line_start
 from helios_desktop.cli.live_cluster import Listener, print_live
 from helios_desktop.cli.output import Output
+from helios_desktop.core.cluster.headline import tunnel_doubt
 from helios_desktop.core.cluster.health.replication import HIGH_LAG
 from helios_desktop.core.cluster.incidents.rows import incident_row
 from helios_desktop.core.cluster.state import ClusterState
@@ -44,7 +45,7 @@ async def show_overview(monitor: Monitor, for_s: float | None = None, *, out: Te
             # Without the detail, whose durations change each second. A pause of the clients is no change either.
             causes = [finding.cause for finding in health.findings] if health.members else health.detail
             writes = Writes.WORKING if health.writes is Writes.IDLE else health.writes
-            content = health.headline, writes, health.tolerance, causes, rows
+            content = health.headline, writes, health.tolerance, causes, rows, tunnel_doubt(state.observers.values())
             if content != shown:
                 # Scripts take the first line of a paragraph for the headline.
                 heading = map(escaped_line, (health.headline, health.detail))

@@ -228,7 +228,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
                 url,
                 data=body,
                 headers={"Content-Type": "application/json", "User-Agent": "helios-desktop"},
-                proxy=proxy and proxy.url,
+                proxy=proxy.url if proxy else None,
                 allow_redirects=False,
             ) as response,
         ):

@@ -61,7 +61,9 @@ async def test_members_are_remembered_and_a_missing_quorum_is_named(
 def test_record_keeps_the_file_of_an_outage_and_exits_with_3(shell: Shell, tmp_path: Path) -> None:
     path = tmp_path / "outage.helios"
     command = "record", f"etcd://127.0.0.1:{free_port()}", "--out", str(path), "--force", "--for"
-    advice = "Check the port, and that the member is running. Still trying."
+    advice = (
+        "Check the port, and that the member is running. If the port is a tunnel, check both of its ends. Still trying."
+    )
     done = given_time(lambda seconds: shell.run(*command, f"{seconds:g}"), lambda done: advice in done.stderr, 1)
     assert advice in done.stderr
     assert done.returncode == 3

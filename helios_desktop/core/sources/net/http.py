@@ -135,7 +135,7 @@ class HttpClient:
             self.redactor.remember(proxy.url.password)
         try:
             async with asyncio.timeout(timeout_s):
-                yield session, {"proxy": proxy and proxy.url, **self._tls_options()}
+                yield session, {"proxy": proxy.url if proxy else None, **self._tls_options()}
         except (aiohttp.ClientError, *CONNECT_ERRORS) as error:
             failure = await self._diagnose(error, proxy)
             raise CallError(replace(failure, detail=self.redactor.detail(failure.detail))) from None
