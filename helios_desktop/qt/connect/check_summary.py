@@ -33,7 +33,9 @@ _PHRASES: Final = {
     CheckStep.METRICS: ("Metrics received", "No metrics received"),
 }
 """If a step passed, and if it failed. Without a phrase, a step that passed is only in the details."""
-_TITLES: Final = {
+_TITLES: Final[dict[Cause | Diagnosis, str]] = {
+    Diagnosis.SSH_SESSION_LIMIT: "sshd allows too few sessions",
+    Cause.INTERCEPTED: "A proxy or web server responded",
     Cause.SSH_UNREACHABLE: "SSH connection failed",
     Cause.SUDO: "SSH works, but sudo failed",
     Cause.NO_ETCD: "No etcd found",
@@ -66,7 +68,9 @@ _ADVICE: Final = {
     Diagnosis.CA_EXPIRED: "Renew the CA, and replace the CA file.",
     Diagnosis.PORT_WITHOUT_TLS: "Check the port, or use http://.",
     Diagnosis.PORT_REQUIRES_TLS: "Set the CA file and a client certificate, or use https://.",
-    Diagnosis.PORT_MAY_REQUIRE_TLS: f"If the port requires TLS, use https://. {_CHOOSE_ETCD}",
+    Diagnosis.PORT_MAY_REQUIRE_TLS: (
+        f"If the port is a tunnel, check both of its ends. If the port requires TLS, use https://. {_CHOOSE_ETCD}"
+    ),
     Diagnosis.SUDO_WRONG_PASSWORD: "Test again to enter it again.",
 }
 _ADVICE_BY_CAUSE: Final = {
@@ -74,10 +78,6 @@ _ADVICE_BY_CAUSE: Final = {
     Cause.SSH_DENIED: "Check the user (USER@HOST) and your key (`ssh-add -l`), then test again.",
     Cause.SSH_CANCELLED: "Test again to be asked again.",
 }
-_METRICS_ADVICE: Final = (
-    "Specify the port of etcd's --listen-metrics-urls as the metrics port. If it listens only on 127.0.0.1, "
-    "choose etcd over SSH."
-)
 
 
 class SummaryRow(NamedTuple):
@@ -217,6 +217,10 @@ def _member_rows(state: ClusterState) -> Iterator[SummaryRow]:
         yield SummaryRow(mark, member.id, f"etcd {version}" if version and state.server == "member" else version, text)
 
 
+def _short_title(failure: CheckResult, title: str) -> str:
+    return _TITLES.get(failure.diagnosis) or _TITLES.get(failure.cause, title)
+
+
 def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     config = check.config
     address, failure = next(iter(check.failures.items()))
@@ -232,7 +236,7 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
         re.search(rf"host(name)? {re.escape(address.host)}[: ]", rest) for address in config.jump_hosts
     )
     field = "jump_host" if is_at_jump_host else _field_of(failure, address)
-    title = "Jump host does not respond" if is_at_jump_host else _TITLES.get(failure.cause, title)
+    title = "Jump host does not respond" if is_at_jump_host else _short_title(failure, title)
     summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure), field=field)
     if summary.field in {"username", "password"} and not (config.credentials.has_login or config.credentials.token):
         if failure.cause is Cause.BAD_CREDENTIALS:
@@ -278,6 +282,7 @@ def _field_of(failure: CheckResult, address: Address) -> str:
 def _advice(result: CheckResult) -> str:
     """Return the dialog's own advice if the usual one is written for the command line or for an open connection."""
     if result.step is CheckStep.METRICS and result.outcome is Outcome.NOTE:
-        return _METRICS_ADVICE
+        advice = result.advice.replace("Connect with ssh://", "Choose etcd over SSH")
+        return advice.replace("with --metrics-port", "as the metrics port")
     own = _ADVICE_BY_CAUSE.get(result.cause) if result.diagnosis is Diagnosis.NONE else _ADVICE.get(result.diagnosis)
     return re.sub(r"`([^`]*)`", r"“\1”", own if own and result.title else result.advice)
