@@ -93,7 +93,7 @@ class IncidentList(QTreeView):
         view.incident_changed.connect(self._show_incident)
         self.newer = QPushButton(self)
         """Leads to the rows that arrived while the user had scrolled down."""
-        self.newer.setFocusPolicy(Qt.FocusPolicy.NoFocus)
+        self.newer.setFocusPolicy(Qt.FocusPolicy.TabFocus)
         self.newer.hide()
 
     @property

@@ -10,7 +10,7 @@ from helios_desktop.core.sources.log_warnings import WARNING_COLUMNS, WARNINGS_T
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import DialogTable
-from helios_desktop.qt.widgets.labels import make_label
+from helios_desktop.qt.widgets.labels import make_label, plain_tip
 
 
 class WarningsTable(QWidget):
@@ -43,5 +43,7 @@ class WarningsTable(QWidget):
         self._model.setRowCount(0)
         for warning in warnings:
             cells = warning.cells(lambda at_ns: row_time_text(at_ns, end_ns, style))
-            self._model.appendRow([QStandardItem(cell) for cell in cells])
+            items = [QStandardItem(cell) for cell in cells]
+            items[-1].setToolTip(plain_tip(cells[-1]))  # a long address cannot be wrapped
+            self._model.appendRow(items)
         self.setVisible(bool(warnings))
