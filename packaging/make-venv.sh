@@ -30,20 +30,27 @@ qt=$(PYTHONPATH=packaging "$python" -m helios_packaging.system_check "$purpose")
 
 # `same FILE WORDS`: whether FILE holds just these, as it was left when that part was done.
 same() { [ -f "$1" ] && [ "$(cat "$1")" = "$2" ]; }
-pip_install() { "$venv/bin/python" -m pip install --disable-pip-version-check --quiet --no-deps "$@" >>"$log" 2>&1; }
+# uv is much quicker, but ignores pip's configuration, such as a company's index. So pip gets a second try.
+install_packages() {
+    if command -v uv >/dev/null && uv pip install --python "$venv/bin/python" --quiet --no-deps "$@"; then
+        return
+    fi
+    [ -f "$venv/bin/pip3" ] || "$venv/bin/python" -m ensurepip --default-pip || return
+    "$venv/bin/python" -m pip install --disable-pip-version-check --quiet --no-deps "$@"
+} >>"$log" 2>&1
 
 # With the patch release, because each has bugs of its own.
 locked=$("$python" -c 'import sys; print(sys.version_info[:3])')$(cat "$lock" packaging/app.lock packaging/test.lock | cksum)
 if ! same "$venv/.locked" "$locked"; then
     rm -rf "$venv"
-    "$python" -m venv "$venv" >>"$log" 2>&1 || fail "Python cannot create a virtual environment: $(tail -n 1 "$log") (details in $log)"
+    "$python" -m venv --without-pip "$venv" >>"$log" 2>&1 || fail "Python cannot create a virtual environment: $(tail -n 1 "$log") (details in $log)"
     echo "$locked" >"$venv/.locked"
 fi
 
 # The environment only grows: each purpose leaves its lock there when it is done.
 part=$venv/$purpose$qt.lock
 if [ ! -f "$part" ]; then
-    printf '%s' "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. This takes a minute or two, once "
+    printf '%s' "Installing the packages for make $purpose${qt:+, with Qt,} into $venv. This can take two minutes, once "
     [ -n "$qt" ] && filter=/dev/null || filter=packaging/without-qt.sed
     compile=--compile
     case $purpose in
@@ -57,7 +64,7 @@ if [ ! -f "$part" ]; then
     esac >"$part.new"
     # A dot every two seconds. A background job ignores Ctrl-C, so it watches this script.
     while sleep 2 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do printf .; done &
-    pip_install $compile --require-hashes --requirement "$part.new" && mv "$part.new" "$part"
+    install_packages $compile --require-hashes --requirement "$part.new" && mv "$part.new" "$part"
     kill $!
     echo
     [ -f "$part" ] || fail "The locked packages could not be installed: $(grep -m 1 '^ERROR' "$log" || tail -n 1 "$log") (details in $log)"
@@ -65,6 +72,6 @@ fi
 
 described=$(cksum <pyproject.toml)
 if ! same "$venv/.described" "$described"; then
-    pip_install --no-build-isolation --editable . || fail "The project itself could not be installed: $(tail -n 1 "$log") (details in $log)"
+    install_packages --no-build-isolation --editable . || fail "The project itself could not be installed: $(tail -n 1 "$log") (details in $log)"
     echo "$described" >"$venv/.described"
 fi

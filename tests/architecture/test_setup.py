@@ -2,6 +2,7 @@
 
 import os
 import re
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -41,6 +42,25 @@ def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version
     assert done.returncode == 1
     assert done.stderr.count("\n") == 1
     assert f"3.11 to 3.14; found Python {version}" in done.stderr
+
+
+@pytest.mark.parametrize(("uv_status", "installers"), [(0, ["uv"]), (1, ["uv", "pip"]), (None, ["pip"])])
+def test_pip_installs_only_if_uv_is_missing_or_fails(
+    tmp_path: Path, uv_status: int | None, installers: list[str]
+) -> None:
+    shutil.copytree(ROOT / "packaging", tmp_path / "packaging")
+    for name in ("requirements.lock", "pyproject.toml"):
+        shutil.copy(ROOT / name, tmp_path)
+    tools = tools_in(tmp_path, "dirname", "mkdir", "cat", "cksum", "rm", "mv", "cp", "sleep")
+    programs = {"python3": 'case $2 in venv) mkdir -p .venv/bin; cp "$0" .venv/bin/python;; pip) echo pip "$@";; esac'}
+    if uv_status is not None:
+        programs["uv"] = f'echo uv "$@"; exit {uv_status}'
+    for name, script in programs.items():
+        (tools / name).write_text(f"#!/bin/sh\n{script}\n")
+        (tools / name).chmod(0o755)
+    subprocess.run([tmp_path / "packaging" / "make-venv.sh"], env={"PATH": str(tools)}, check=True)
+    calls = (tmp_path / "build" / "setup.log").read_text().splitlines()
+    assert [call.split()[0] for call in calls if "--require-hashes" in call] == installers
 
 
 @pytest.mark.parametrize(
