@@ -73,7 +73,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     help="A real cluster: ssh://cp1, etcd://10.0.0.1:2379, or the name of a saved cluster. Can be repeated.",
 )
 @connection_options
-@click.option("--nats", metavar="ADDRESS", help="Share observations with other recorders, over NATS JetStream.")
+@click.option("--nats", metavar="ADDRESS", help="Divide the clusters among recorders, over NATS JetStream.")
 @click.option("--host", metavar="HOST", help="Address to listen on (default: 127.0.0.1).")
 @click.option("--port", type=int, metavar="PORT", help="First port; 0 selects a free one (default: 8080).")
 @click.option("--nodes", type=int, metavar="N", help="Number of nodes of the simulated cluster (default: 3).")

@@ -29,12 +29,17 @@ class ClusterReadiness:
     checks: why each check fails, as sentences without secrets; "" if it passes. One that does not apply is left out
     due:    per channel that is set, how many notifications it has not accepted yet
     health, incidents: the view and the open incidents, which can be old while the cluster is not observed
+    is_watched, is_alerting: whether its monitor runs here, and whether this recorder sends its alerts
+
+    A cluster that other recorders are responsible for has no checks.
     """
 
     checks: Mapping[Check, str]
     due: Mapping[str, int]
     health: ClusterHealth = field(default_factory=ClusterHealth)
     incidents: tuple[Incident, ...] = ()
+    is_watched: bool = True
+    is_alerting: bool = True
 
     @property
     def problems(self) -> dict[Check, str]:

@@ -284,7 +284,7 @@ async def _serve(
     access: SourceOptions,
 ) -> bool:
     isolate_blocking_calls(asyncio.get_running_loop())
-    clusters = await open_clusters(config.cluster, secrets, access)
+    clusters = await open_clusters(config.cluster, secrets, access, f"{config.server.host}:{config.server.port}")
     certificates = _certificates(config)
     gateway = Gateway(clusters, _options(config, accounts, certificates))
     service = GatewayService(

@@ -47,7 +47,6 @@ TOOLS: Final = {
     "check-pythons": Tool("Run all tests on the given Pythons, such as 3.11 3.14.", ("packaging/test-pythons.sh",)),
     "check-lowest": Tool("Run the tests with the lowest allowed dependencies.", ("packaging/test-lowest.sh",)),
     "chaos": Tool("Break etcd and its recorder at random; check the alerts.", _module("tests.tools.chaos"), True),
-    "chaos-nats": Tool("Kill gateways and NATS under 1 500 clients.", _module("tests.e2e.nats.chaos")),
     "attack-gateway": Tool(
         "Run all attacks on a gateway at full size. 1 min.",
         _module("pytest", "tests/e2e/attacks", "-n0"),

@@ -64,10 +64,7 @@ class SessionOwner(Protocol):
 
 
 class MemberSessions:
-    """Starts, replaces and stops sessions. The callbacks, `phase_ns` and `refused` are those of `SessionOptions`.
-
-    may_recall: members that were found before this start are tried if all addresses fail
-    """
+    """Starts, replaces and stops sessions. The callbacks, `phase_ns` and `refused` are those of `SessionOptions`."""
 
     def __init__(
         self,
@@ -79,7 +76,6 @@ class MemberSessions:
         refused: RefusedPasswords,
         on_observation: Callable[[Observation], None],
         on_relayed: Callable[[str], None],
-        may_recall: bool,
     ) -> None:
         self._owner = owner
         self._steady_ns = steady_ns
@@ -99,7 +95,7 @@ class MemberSessions:
         self._tries = Allowance(TRIES_PER_MINUTE)
         self._discovered: dict[str, str] = {}
         """The members that a source has discovered, by session. An address may have belonged to another member."""
-        self._may_recall = may_recall
+        self._may_recall = True
         self._recalled: dict[str, Identity] = {}
         """The sessions with members that were found before this start, until a member list confirms them."""
         self._opened: dict[str, tuple[Address, str | None, Credentials]] = {}

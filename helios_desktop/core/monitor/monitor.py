@@ -12,18 +12,17 @@ Once a second, `messages_to_poll` decides which data a session must request. A p
 monitors, and nothing here depends on the user interface.
 
 A gateway that watches a real cluster passes on its own observations (`relay.py`). Then the monitor continues from the
-gateway's checkpoint, and folds these observations as if it had made them itself. Gateways that share a stream do so,
-too.
+gateway's checkpoint, and folds these observations as if it had made them itself.
 """
 
 import asyncio
 import logging
 import random
-from collections.abc import Awaitable, Callable, Coroutine, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Iterator, Sequence
 from contextlib import suppress
 from itertools import islice
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -113,7 +112,6 @@ class Monitor:
         refused: RefusedPasswords | None = None,
         wall_ns: Callable[[], int] | None = None,
         fetch_history: HistoryFetcher | None = None,
-        relay: "Relay | None" = None,
         folder: Path | None = None,
     ) -> None:
         """Prepare a monitor; `run` connects.
@@ -123,7 +121,6 @@ class Monitor:
         refused:       shared by all monitors of the program
         wall_ns:       the time by this machine's clock, which is checked once a second; `now_ns` by default
         fetch_history: adds to the recording what a gateway has recorded before; None to fetch nothing
-        relay:         runs instead of sessions, and calls `apply_relayed` with what another process observes
         folder:        that of the journals, to remember the members that are found; None to remember nothing
         """
         self.config = config
@@ -142,7 +139,6 @@ class Monitor:
         self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
         self._phase_ns = rng.randrange(_PHASES_NS * config.slowdown)
-        self._relay = relay
         self._known = KnownMembers(config, folder) if folder is not None and _connects_to_members(config) else None
         self._sessions = MemberSessions(
             self,
@@ -152,7 +148,6 @@ class Monitor:
             refused=RefusedPasswords() if refused is None else refused,
             on_observation=self._on_observation,
             on_relayed=self._on_relayed,
-            may_recall=relay is None,
         )
         self._group: asyncio.TaskGroup | None = None
         self._failing: asyncio.Task[None] | None = None
@@ -161,9 +156,7 @@ class Monitor:
         self._is_cut_off = False
         """Whether the connection to such a gateway is lost. What happens here meanwhile is not recorded."""
         self._held_checkpoint: Checkpoint | None = None
-        self.is_recording = True
-        """False while the relay repeats what happened before this process started."""
-        self._history_fetcher = fetch_history if relay is None else None
+        self._history_fetcher = fetch_history
         self._fetching: asyncio.Task[None] | None = None
         self._unfetched_ns = 0
         """When the gateway's checkpoint arrived, if its recording of the time before was not fetched yet."""
@@ -229,14 +222,12 @@ class Monitor:
         await self.run_past()
         async with asyncio.TaskGroup() as group:
             self._group = group
-            # After `continue_from`, times continue from those of another machine, whose clock may be ahead.
+            # The past can be from another machine, whose clock may be ahead.
             self._clock_shift_ns += max(0, self.state.now_ns - self.now_ns())
             try:
                 if self._known is not None:
                     group.create_task(self._known.keep_saved(), name="known members")
-                if self._relay is not None:
-                    group.create_task(self._relay(self), name="relay")
-                else:
+                if not self._is_cut_off:
                     self._sessions.start(group)
                 while True:
                     await asyncio.sleep(_until_tick_s(self._steady_ns() - self._phase_ns))
@@ -368,7 +359,7 @@ class Monitor:
         applied = self._fold(observations)
         self._sessions.spend(applied)
         try:
-            if self._journal is not None and self.is_recording and not self._is_cut_off:
+            if self._journal is not None and not self._is_cut_off:
                 self._journal.record(applied)
             for listener in self._listeners:
                 for recorded in applied:
@@ -414,7 +405,7 @@ class Monitor:
     def apply_relayed(self, message: Checkpoint | Sequence[Observation]) -> None:
         """Apply what another process has observed. It begins with a checkpoint, also after `cut_off`."""
         if isinstance(message, Checkpoint):
-            if self.continue_from(message):
+            if self._continue_from(message):
                 self._is_relayed, self._is_cut_off = True, False
         elif message and self._is_relayed and not self._is_cut_off:
             self._apply(*message)
@@ -425,7 +416,7 @@ class Monitor:
             if self._unfetched_ns:
                 self._start_fetching()
 
-    def continue_from(self, checkpoint: Checkpoint) -> bool:
+    def _continue_from(self, checkpoint: Checkpoint) -> bool:
         """Adopt the state of another process. Return False if it is invalid."""
         try:
             if checkpoint.fold == FOLD_VERSION:
@@ -446,7 +437,7 @@ class Monitor:
         return True
 
     def cut_off(self, name: str, change: ConnectionChange) -> None:
-        """Show that nothing is known at present, because the connection to `name`, which relays, is lost."""
+        """Show that nothing is known at present, because of what happened to `name`. `run` then only ticks."""
         self._is_relayed = True
         self._on_relay_session(connection_observation(name, 0, self.now_ns(), change))
 
@@ -500,7 +491,7 @@ class Monitor:
             first_event = max(first_event, state.now_ns // 1_000)  # leaves room for events that are fetched later
         log = EventLog(self.log.capacity, start=first_event)
         self._projection = ClusterProjection(state, log, series)
-        if self._journal is not None and self.is_recording:
+        if self._journal is not None:
             about = {"cluster": self.config.name, "environment": self.config.environment}
             self._journal.begin_run(self._projection, ended_ns, history_since_ns, about)
         self._notify_of_jump()
@@ -560,10 +551,6 @@ class Monitor:
             return 0
         journal.put_checkpoint()
         return await journal.recorder.close()
-
-
-Relay = Callable[[Monitor], Coroutine[Any, Any, None]]
-"""Passes on what another process observes to the monitor, until cancelled."""
 
 
 def _connects_to_members(config: ClusterConfig) -> bool:

@@ -20,7 +20,7 @@ from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.journal.writer_thread import Opening, RecorderRun
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
-from helios_desktop.core.monitor.monitor import Monitor, Relay
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.fetching import fetch_history
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.system.files import is_locked, remove, remove_lock
@@ -55,14 +55,12 @@ async def watch(
     on_message: Callable[[str], None],
     limits: Callable[[], RetentionLimits] = RetentionLimits,
     refused: RefusedPasswords | None = None,
-    relay: Relay | None = None,
 ) -> None:
     """Watch a cluster and record it into `folder`, until cancelled.
 
     on_monitor: is called with each new monitor
     on_message: is called with a sentence if the cluster cannot be recorded
     limits:     the retention settings; called by the thread that writes
-    relay:      see `Monitor`
     """
     refused = refused or RefusedPasswords()
     path = journal_of(config, folder, now_ns())
@@ -78,7 +76,6 @@ async def watch(
             wall_ns=now_ns,
             refused=refused,
             fetch_history=fetch_history,
-            relay=relay,
             folder=folder,
         )
         recorder = Recorder(path, describe_run(config, steady_ns()), limits=limits)

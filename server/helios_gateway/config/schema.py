@@ -68,7 +68,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         str,
         setting_info(
             "Address of NATS JetStream",
-            "Such as nats://10.0.0.1:4222. Recorders share their observations there.",
+            "Such as nats://10.0.0.1:4222. Recorders that use it divide the clusters.",
         ),
     ] = ""
     status_period_s: Annotated[

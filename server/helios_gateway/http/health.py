@@ -58,7 +58,7 @@ class GatewayHealth:
             return False, [OVERLOADED]  # it explains the other problems
         if reason := self._why_not_serving():
             return False, [reason]
-        problems = {name: readiness.problems for name, readiness in self.readiness().items()}
+        problems = {name: readiness.problems for name, readiness in self.readiness().items() if readiness.checks}
         is_ready, lines = True, []
         for check in Check:
             failed = [f"{name}: {found[check]}" for name, found in problems.items() if check in found]

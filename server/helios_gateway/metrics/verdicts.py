@@ -17,8 +17,10 @@ DESCRIPTIONS: Final = {
     "helios_gateway_observing": "1 if the recorder knows the state of the cluster",
     "helios_gateway_recording": "1 if the cluster is being recorded",
     "helios_gateway_delivering": "1 unless notifications fail, or the settings have an error",
-    "helios_gateway_sharing": "1 if the recorder shares its observations through NATS",
+    "helios_gateway_sharing": "1 if the recorder can use NATS",
     "helios_gateway_due_notifications": "Notifications that a channel has not accepted yet",
+    "helios_cluster_watched": "1 if this recorder is watching the cluster",
+    "helios_cluster_alerting": "1 if this recorder is the one that sends the alerts of the cluster",
     "helios_cluster_health": "1 for the current health of the cluster",
     "helios_cluster_writes": "1 for the current state of writes",
     "helios_cluster_has_leader": "1 if the cluster has a leader",
@@ -43,11 +45,13 @@ def verdict_metrics(clusters: Mapping[str, ClusterReadiness]) -> Iterator[Metric
 
 
 def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
+    yield "helios_cluster_watched", {}, readiness.is_watched
+    yield "helios_cluster_alerting", {}, readiness.is_alerting
     for check, problem in readiness.checks.items():
         yield f"helios_gateway_{check}", {}, not problem
     for channel, count in readiness.due.items():
         yield "helios_gateway_due_notifications", {"channel": channel}, count
-    if Check.OBSERVING in readiness.problems:
+    if not readiness.checks or Check.OBSERVING in readiness.problems:
         return
     health = readiness.health
     yield from _state_set("helios_cluster_health", health.level)

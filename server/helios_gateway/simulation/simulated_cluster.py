@@ -258,6 +258,9 @@ class SimulatedCluster:
         """Return the body of `uptime`."""
         return response_bodies.uptime(self._view(node).uptime, self._simulation.now_s)
 
+    def keep_watched(self) -> None:
+        """Do nothing: a simulation always runs."""
+
     def readiness(self) -> None:
         """Return None: a simulation is not recorded, and has no alerts."""
 

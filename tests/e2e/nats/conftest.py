@@ -1,14 +1,19 @@
-"""Gateways that share a stream. These tests are skipped if nats-server or etcd is missing, except in CI."""
+"""Recorders that divide a fleet. These tests are skipped if nats-server is missing, except in CI."""
+
+from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 
-from tests.e2e.etcd.conftest import create_cluster, etcd_version
+from tests.e2e.nats.gateways import NatsServer
 from tests.programs import find_server, missing, skip_unless_ci
 
-__all__ = ["create_cluster", "etcd_version"]
 
-
-@pytest.fixture(autouse=True)
-def _nats() -> None:
+@pytest.fixture
+def server(tmp_path: Path) -> Iterator[NatsServer]:
     if not find_server("nats", "nats-server"):
         skip_unless_ci(missing("NATS"))
+    server = NatsServer(tmp_path)
+    server.start()
+    yield server
+    server.kill()

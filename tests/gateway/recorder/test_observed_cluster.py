@@ -53,7 +53,6 @@ from helios_gateway.admission.limits import Limits
 from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder import observed_cluster
-from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.observed_cluster import ObservedCluster, SourceError
 from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
@@ -582,7 +581,7 @@ async def test_error_in_one_cluster_does_not_stop_the_gateway(observed: Observed
         assert not gateway.failed.is_set()
 
 
-@pytest.mark.slow  # it needs the extra `nats`
+@pytest.mark.slow
 async def test_cluster_that_fails_at_every_start_sends_an_alert(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -595,12 +594,10 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
     (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
     monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
     monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {"observer_lost": 0.0})
-    # With NATS, a gateway that does not observe usually leaves the alerts to the one that does.
-    for nats in (None, NatsAccess(("nats://localhost",))):
-        monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / f"with-nats-{nats is not None}"))
-        cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), SettingsFile(tmp_path), nats)
-        async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
-            assert (await sent.get()).id.startswith("orders-observer_lost-")
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), SettingsFile(tmp_path))
+    async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
+        assert (await sent.get()).id.startswith("orders-observer_lost-")
 
 
 async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(

@@ -97,7 +97,7 @@ async def test_resumed_client_must_subscribe_again(served: Served) -> None:
     [
         (replace(SLOW, ring_messages=1), "{boot}:{seq}", "the messages after it are no longer available", "gone"),
         (replace(SLOW, ring_bytes=100), "{boot}:{seq}", "the messages after it are no longer available", "gone"),
-        (SLOW, "another:{seq}", "the server has restarted", "other_boot"),
+        (SLOW, "another:{seq}", "the server has restarted, or is another recorder", "other_boot"),
         (SLOW, "{boot}:999999", "this message does not exist yet", "gone"),
     ],
 )

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, cast
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.errors import Error as NatsError
+from nats.js.client import JetStreamContext
 from nats.js.errors import APIError
 
 from helios_desktop.core.sources.net.address import Address
@@ -19,7 +20,6 @@ if TYPE_CHECKING:
 
 REQUEST_S: Final = 2.0
 RETRY_S: Final = 0.2
-FAILURES: Final = (NatsError, OSError)  # a timeout is an OSError, too
 
 
 class PlainTextError(NatsError):
@@ -96,11 +96,25 @@ class NatsConnection:
 
     def __init__(self, access: NatsAccess, *, allows_plain_text: bool) -> None:
         self.access = access
+        self._allows_plain_text = allows_plain_text
         self.client = NatsClient(allows_plain_text=allows_plain_text)
         self.error: Exception | None = None
 
+    def connected(self) -> NatsClient:
+        """Return the client. Raises OSError while it is disconnected, since it would send old messages later."""
+        if not self.client.is_connected:
+            raise ConnectionResetError("not connected")
+        return self.client
+
+    def jetstream(self) -> JetStreamContext:
+        """Return the API of JetStream. Raises OSError like `connected`."""
+        return self.connected().jetstream(timeout=REQUEST_S)
+
     async def open(self) -> None:
-        """Connect, however long that takes."""
+        """Connect with a new client, however long that takes."""
+        if self.client.options:
+            await self.close()
+            self.client = NatsClient(allows_plain_text=self._allows_plain_text)
         with cancellable():
             await self.client.connect(
                 list(self.access.servers),
@@ -108,8 +122,9 @@ class NatsConnection:
                 error_cb=self.on_error,
                 max_reconnect_attempts=-1,
                 reconnect_time_wait=RETRY_S,  # type: ignore[arg-type]  # nats-py also accepts a float
-                ping_interval=2,
-                connect_timeout=2,
+                # A server that hangs is left for another one before the other recorders miss this one.
+                ping_interval=0.6,  # type: ignore[arg-type]  # nats-py also accepts a float
+                connect_timeout=1,
                 user=self.access.user or None,
                 password=self.access.password or None,
                 token=self.access.token or None,
@@ -122,7 +137,7 @@ class NatsConnection:
             async with asyncio.timeout(REQUEST_S):
                 with cancellable():
                     await self.client.close()
-        except FAILURES:
+        except (NatsError, OSError):
             self.client.abort()
 
     async def on_error(self, error: Exception) -> None:
@@ -133,22 +148,18 @@ class NatsConnection:
         if self.error is None or not isinstance(error, ConnectionResetError | TimeoutError):
             self.error = error
 
-    def explain(self, error: Exception) -> str:
-        """Return sentences for the user about a failure that makes the gateway observe alone."""
+    def explain(self, error: Exception, *, is_alone: bool = True) -> str:
+        """Return sentences for the user about a failure. If not `is_alone`, only JetStream fails."""
         reason = Redactor(self.access.password, self.access.token).detail(error_text(error))
         if isinstance(error, PlainTextError):
-            advice = "Use tls://, or set allows_plain_text = true for the cluster in profiles.toml."
+            advice = "Use tls://, or set allows_plain_text = true for each cluster in profiles.toml."
         elif "authorization" in reason.lower():
             advice = "Check the user in the address, and the credential nats.password or nats.token."
-        elif isinstance(error, FAILURES):
-            advice = "Check that nats-server is running with JetStream, and has space."
         else:
-            advice = "If this lasts, check the clocks of the recorders, the space of NATS, and who can write to it."
-        return (
-            f"This recorder is running standalone, without NATS at {', '.join(self.access.servers)} ({reason}). "
-            f"{advice} "
-            "It rejoins automatically."
-        )
+            advice = "Check that nats-server is running with JetStream, and has space."
+        state = "is running standalone, without" if is_alone else "cannot store alerts and recordings in"
+        servers = ", ".join(self.access.servers)
+        return f"This recorder {state} NATS at {servers} ({reason}). {advice} It rejoins automatically."
 
 
 def error_text(error: Exception) -> str:

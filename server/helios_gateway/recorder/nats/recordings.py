@@ -1,134 +1,227 @@
-"""Keeps the recordings of a cluster in the object store of NATS, for gateways that did not run at that time."""
+"""Keeps recordings in the object store of NATS: one per cluster and hour, to which each watcher adds its part."""
 
 import asyncio
 import io
 import logging
+import random
 import tempfile
+import time
 from base64 import urlsafe_b64encode
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from nats.js.api import ObjectStoreConfig
-from nats.js.client import JetStreamContext
 from nats.js.errors import BadObjectMetaError, DigestMismatchError, LinkIsABucketError, NotFoundError
-from nats.js.object_store import ObjectStore
 
-from helios_desktop.core.journal.files import NothingRecordedError, RecordingError
+from helios_desktop.core.journal.files import NothingRecordedError, RecordingError, opened, reading
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import Creator, concatenate, save
 from helios_desktop.core.system.tasks import error_name
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
+from helios_gateway.recorder.nats.client import NatsConnection
+from helios_gateway.recorder.nats.storage import FAILURES, MALFORMED
 
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
+BUCKET: Final = "helios_recordings"
 HOUR_NS: Final = 3600 * NS
 KEPT_S: Final = 90 * 86_400.0
 _TRANSFER_S: Final = 60.0
 _HOURS: Final = 24
-"""How many past hours a gateway uploads if they are missing. """
+"""How many past hours a gateway uploads if they are missing."""
 _MAX_BYTES: Final = 256 * 1024 * 1024
-_DAMAGE: Final = (
-    *(NotFoundError, BadObjectMetaError, DigestMismatchError, LinkIsABucketError),
-    *(AttributeError, LookupError, RecursionError, TypeError, ValueError),
-)
-"""nats-py does not check what describes an object."""
+_PERIOD_S: Final = 20.0
+_SLACK_NS: Final = 3 * NS
+"""A monitor records a tick per second, so a longer pause is a gap."""
+_DAMAGE: Final = (BadObjectMetaError, DigestMismatchError, LinkIsABucketError, *MALFORMED)
 
 _log = logging.getLogger(__name__)
 
 
+class _Span(NamedTuple):
+    """A file has recorded [since_ns, until_ns) without a gap."""
+
+    path: Path
+    since_ns: int
+    until_ns: int
+
+
 class SharedRecordings:
-    """The recordings of one cluster, an hour each. All methods raise the errors of NATS, and OSError."""
+    """The recordings of all clusters. `cluster` is a name in NATS, and hours are counted from the epoch."""
 
-    def __init__(self, stream: JetStreamContext, name: str, replicas: int = 1) -> None:
-        """`replicas` is the number of servers that store each recording."""
-        self._stream = stream
-        self._name = name
-        self._replicas = replicas
-        self._compared: dict[int, str | None] = {}
-        """By hour: the id of the stored object that this gateway has compared with its own recording."""
+    def __init__(self, connection: NatsConnection) -> None:
+        self._nats = connection
+        self._watched: dict[str, Path] = {}
+        self._pending: set[tuple[int, str, Path]] = set()
+        """An hour stays here until it was read back, because two recorders can write it at the same time."""
 
-    async def store(self, history: Path, now_ns: int) -> None:
-        """Store the complete hours of the last day unless the stored ones are intact, and have as many observations."""
-        bucket = await self._bucket()
-        hours = range(now_ns // HOUR_NS - _HOURS, now_ns // HOUR_NS)
-        self._compared = {hour: self._compared[hour] for hour in hours if hour in self._compared}
-        for hour in hours:
-            if self._compared.get(hour, "") == await _id_of(bucket, hour):
-                continue
-            with tempfile.TemporaryDirectory() as folder:
-                own = Path(folder, "own.helios")
-                count = await _save_hour(history, own, hour)
-                # A gateway that was down has less of this hour than another one.
-                if count and count > await _download(bucket, hour, Path(folder, _name_of(hour))):
-                    if await _id_of(bucket, hour) is None:  # nats-py cannot replace a damaged description
-                        subject = f"$O.{self._name}.M.{urlsafe_b64encode(_name_of(hour).encode()).decode()}"
-                        await self._stream.purge_stream(f"OBJ_{self._name}", subject=subject)
-                    await bucket.put(_name_of(hour), await asyncio.to_thread(own.read_bytes))
-            self._compared[hour] = await _id_of(bucket, hour)
-
-    async def find(self, since_ns: int, until_ns: int, target: Path) -> bool:
-        """Write what is stored of that time to a new file. Return False if that is nothing. Raises `RecordingError`."""
-        bucket = await self._bucket()
-        with tempfile.TemporaryDirectory() as folder:
-            paths = []
-            for hour in range(since_ns // HOUR_NS, (until_ns - 1) // HOUR_NS + 1):
-                path = Path(folder, _name_of(hour))
-                if await _download(bucket, hour, path):
-                    paths.append(path)
-            if not paths:
-                return False
-            joined, creator = Path(folder, "joined.helios"), _creator(until_ns)
-            await in_thread(partial(concatenate, paths, joined, creator))
-            try:
-                await in_thread(partial(save, joined, target, creator, since_ns=since_ns, until_ns=until_ns))
-            except NothingRecordedError:
-                return False
-        return True
-
-    async def _bucket(self) -> ObjectStore:
+    @contextmanager
+    def storing(self, cluster: str, journal: Path) -> Iterator[None]:
+        """Let `run` store each hour that ends within this context, and the unfinished one afterwards."""
+        self._watched[cluster] = journal
         try:
-            return await self._stream.object_store(self._name)
+            yield
+        finally:
+            del self._watched[cluster]
+            self._add(cluster, journal, 1)
+
+    def add_last_day(self, cluster: str, journal: Path) -> None:
+        """Let `run` store what NATS lacks of the last day."""
+        if journal.exists():
+            self._add(cluster, journal, _HOURS)
+
+    def _add(self, cluster: str, journal: Path, past_hours: int) -> None:
+        hour = time.time_ns() // HOUR_NS
+        self._pending.update((hour - back, cluster, journal) for back in range(past_hours + 1))
+
+    async def run(self) -> None:
+        """Store the hours that are due, the latest first, until cancelled."""
+        running = time.time_ns() // HOUR_NS
+        while True:
+            await asyncio.sleep(_PERIOD_S * random.SystemRandom().uniform(0.5, 1.5))
+            last, running = running, time.time_ns() // HOUR_NS
+            if last != running:
+                self._pending.update((last, *watched) for watched in self._watched.items())
+            for hour, cluster, journal in sorted(self._pending, reverse=True):
+                if self._nats.error is not None:
+                    break
+                began_s = time.monotonic()
+                is_due = hour >= running - _HOURS and (hour < running or cluster not in self._watched)
+                if not is_due or await self.store(cluster, journal, hour):
+                    self._pending.discard((hour, cluster, journal))
+                await asyncio.sleep(4 * (time.monotonic() - began_s))  # leaves most of the core to the monitors
+
+    async def store(self, cluster: str, journal: Path, hour: int) -> bool:
+        """Add what the journal has of an hour to the stored one. Return True if that was not needed. Logs failures."""
+        within = hour * HOUR_NS, (hour + 1) * HOUR_NS
+        try:
+            if not (own := await in_thread(partial(_spans, journal, *within))):
+                return True
+            with tempfile.TemporaryDirectory() as folder:
+                stored = await self._download(cluster, hour, Path(folder), *within)
+                if stored and all(_covers(stored, span.since_ns, span.until_ns) for span in own):
+                    return True
+                joined = Path(folder, "joined.helios")
+                if not await in_thread(partial(_join, own, stored, joined)):
+                    return True
+                await self._upload(f"{cluster}/{_name_of(hour)}", await asyncio.to_thread(joined.read_bytes))
+        except (*FAILURES, RecordingError) as error:
+            _log.warning("NATS: %s/%s was not stored: %s", cluster, _name_of(hour), error_name(error))
+        return False
+
+    async def find(self, cluster: str, journal: Path, since_ns: int, until_ns: int, target: Path) -> bool:
+        """Write what the journal and NATS have of that time to a new file. Return False if that is nothing.
+
+        Without NATS, the journal is used alone. Raises OSError.
+        """
+        with tempfile.TemporaryDirectory() as folder:
+            stored = []
+            try:
+                for hour in range(since_ns // HOUR_NS, (until_ns - 1) // HOUR_NS + 1):
+                    stored += await self._download(cluster, hour, Path(folder), since_ns, until_ns)
+            except FAILURES as error:
+                _log.warning("NATS: the recordings of %s cannot be read: %s", cluster, error_name(error))
+            try:
+                own = await in_thread(partial(_spans, journal, since_ns, until_ns))
+                return await in_thread(partial(_join, own, stored, target))
+            except RecordingError as error:
+                raise OSError(str(error)) from None
+
+    async def _upload(self, name: str, data: bytes) -> None:
+        jetstream = self._nats.jetstream()
+        try:
+            bucket = await jetstream.object_store(BUCKET)
         except NotFoundError:
-            config = ObjectStoreConfig(ttl=KEPT_S, replicas=self._replicas)
-            return await self._stream.create_object_store(self._name, config)
+            config = ObjectStoreConfig(ttl=KEPT_S, replicas=self._nats.access.replicas)
+            bucket = await jetstream.create_object_store(BUCKET, config)
+        try:
+            await bucket.put(name, data)
+        except _DAMAGE:  # nats-py cannot replace a damaged description
+            subject = f"$O.{BUCKET}.M.{urlsafe_b64encode(name.encode()).decode()}"
+            await jetstream.purge_stream(f"OBJ_{BUCKET}", subject=subject)
+            await bucket.put(name, data)
+
+    async def _download(self, cluster: str, hour: int, folder: Path, since_ns: int, until_ns: int) -> list[_Span]:
+        """Write a stored hour to the folder, and return its spans; none if it is missing or damaged."""
+        name = _name_of(hour)
+        # Version 0.2.0 had a bucket per cluster.
+        for bucket, key in ((BUCKET, f"{cluster}/{name}"), (cluster, name)):
+            with suppress(NotFoundError):
+                store = await self._nats.jetstream().object_store(bucket)
+                try:
+                    with _LimitedFile(io.FileIO(folder / name, "w")) as file:
+                        async with asyncio.timeout(_TRANSFER_S):
+                            await store.get(key, file)
+                    return await in_thread(partial(_spans, folder / name, since_ns, until_ns))
+                except (*_DAMAGE, RecordingError) as error:
+                    _log.error("NATS: the stored recording %s is damaged, and is ignored: %s", key, error_name(error))
+        return []
 
 
-async def _id_of(bucket: ObjectStore, hour: int) -> str | None:
+async def is_complete(journal: Path, since_ns: int, until_ns: int) -> bool:
+    """Return whether a journal can be read, and has recorded that time without a gap."""
+    with suppress(RecordingError):
+        return _covers(await in_thread(partial(_spans, journal, since_ns, until_ns)), since_ns, until_ns)
+    return False
+
+
+def _covers(spans: Sequence[_Span], since_ns: int, until_ns: int) -> bool:
+    return any(span.since_ns - _SLACK_NS <= since_ns and until_ns <= span.until_ns + _SLACK_NS for span in spans)
+
+
+def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
+    """Return what a file has of that time, in order. Raises `RecordingError`."""
+    if not path.exists():
+        return []
+    bounds: list[list[int]] = []
+    with opened(path) as reader, reading(path), reader.snapshot():
+        chunks = reader.chunks("last_ns >= ? AND first_ns < ?", since_ns, until_ns, order="first_ns")
+        # Not only the headers: a recorder that was frozen has a gap within a chunk.
+        times = (line.received_ns for chunk in chunks for line in reader.lines(chunk))
+        for at_ns in (at_ns for at_ns in times if since_ns <= at_ns < until_ns):
+            if not bounds or at_ns - bounds[-1][1] > _SLACK_NS:
+                bounds.append([at_ns, at_ns])
+            bounds[-1][1] = max(bounds[-1][1], at_ns)
+    return [_Span(path, first_ns, last_ns + 1) for first_ns, last_ns in bounds]
+
+
+def _choose(spans: Sequence[_Span]) -> list[_Span]:
+    """Return parts that cover the spans without overlap. They are few, because each change of file begins a run."""
+    parts: list[_Span] = []
+    while spans:
+        since_ns = min(span.since_ns for span in spans)
+        best = max((span for span in spans if span.since_ns <= since_ns + NS), key=lambda span: span.until_ns)
+        is_continued = parts and parts[-1].path == best.path
+        parts.append(best._replace(since_ns=parts.pop().since_ns) if is_continued else best)
+        later = (span for span in spans if span.until_ns > best.until_ns + NS)
+        spans = [span._replace(since_ns=max(span.since_ns, best.until_ns)) for span in later]
+    return parts
+
+
+def _join(own: Sequence[_Span], stored: Sequence[_Span], target: Path) -> bool:
+    """Write the spans to a new file; only `own` if the others are damaged. Return False if they are empty."""
+    creator, paths = Creator(program_version(), time.time_ns()), list[Path]()
     try:
-        return (await bucket.get_info(_name_of(hour))).nuid
-    except _DAMAGE:
-        return None
-
-
-async def _save_hour(source: Path, target: Path, hour: int) -> int:
-    """Write an hour of a recording to a new file, and return the number of its observations."""
-    since_ns, until_ns = hour * HOUR_NS, (hour + 1) * HOUR_NS
-    try:
-        saved = await in_thread(partial(save, source, target, _creator(until_ns), since_ns=since_ns, until_ns=until_ns))
-    except NothingRecordedError:
-        return 0
-    return saved.observations
-
-
-async def _download(bucket: ObjectStore, hour: int, target: Path) -> int:
-    """Write a stored hour to a new file, and return the number of its observations; 0 if it is missing or damaged."""
-    unchecked = target.with_suffix(".unchecked")
-    try:
-        with _LimitedFile(io.FileIO(unchecked, "w")) as file:
-            async with asyncio.timeout(_TRANSFER_S):
-                await bucket.get(_name_of(hour), file)
-        return await _save_hour(unchecked, target, hour)
-    except NotFoundError:
-        return 0
-    except (*_DAMAGE, RecordingError, TimeoutError) as error:
-        _log.error("NATS: the stored recording %s is damaged, and is ignored: %s", target.name, error_name(error))
-        return 0
-    finally:
-        unchecked.unlink(missing_ok=True)
+        with tempfile.TemporaryDirectory() as folder:
+            for part in _choose([*own, *stored]):
+                with suppress(NothingRecordedError):
+                    path = Path(folder, f"{len(paths)}.helios")
+                    save(part.path, path, creator, since_ns=part.since_ns, until_ns=part.until_ns)
+                    paths.append(path)
+            if paths:
+                concatenate(paths, target, creator)
+    except RecordingError as error:
+        if not stored:
+            raise
+        _log.error("NATS: a stored recording cannot be joined, and is ignored: %s", error_name(error))
+        return _join(own, (), target)
+    return bool(paths)
 
 
 class _LimitedFile(io.BufferedWriter):
@@ -142,7 +235,3 @@ class _LimitedFile(io.BufferedWriter):
 
 def _name_of(hour: int) -> str:
     return f"{datetime.fromtimestamp(hour * 3600, UTC):%Y-%m-%dT%H}.helios"
-
-
-def _creator(now_ns: int) -> Creator:
-    return Creator(program_version(), now_ns)

@@ -1,18 +1,31 @@
 """Shares which notifications were delivered, so that the gateway that takes over sends exactly what is missing."""
 
+import asyncio
 import logging
 import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
 from typing import Final
 
 import msgspec
 
-from helios_desktop.core.alerts.notification_log import REPEAT_NS, NotificationLog, SentAlert, merged
+from helios_desktop.core.alerts.notification_log import (
+    KEPT_ENTRIES,
+    REPEAT_NS,
+    NotificationLog,
+    SentAlert,
+    ended,
+    merged,
+    with_delivery,
+)
 from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.model.timestamps import NS
-from helios_gateway.recorder.nats.storage import Key, SharingError, pack, unpack
+from helios_desktop.core.system.tasks import error_name, in_background
+from helios_gateway.recorder.nats.storage import FAILURES, Bucket, SharingError, pack, unpack
 
 _MAX_AHEAD_NS: Final = 366 * 86_400 * NS
 """Generous, because the alerts of a gateway with a wrong clock must be resolved, too."""
+_WRITE_S: Final = 1.0
 _MAX_CHARACTERS: Final = 20_000
 _decoder: Final[msgspec.json.Decoder[NotificationLog]] = msgspec.json.Decoder(NotificationLog)
 
@@ -20,38 +33,115 @@ _log = logging.getLogger(__name__)
 
 
 class SharedAlerts:
-    """Keeps the log of a notifier and the one in NATS equal."""
+    """Keeps the log of a notifier and its key in NATS equal.
 
-    def __init__(self, key: Key, notifier: Notifier) -> None:
+    A write needs no lock: each watcher merges every value, and writes again if that lacks something.
+
+    is_loading: the first attempt to read the key is not over, so the notifier's log can be out of date
+    """
+
+    def __init__(self, bucket: Bucket, key: str) -> None:
+        self.is_loading = True
+        self._bucket = bucket
         self._key = key
-        self._notifier = notifier
-        self._settled: tuple[bytes, NotificationLog] | None = None
-        """Both logs, when there was nothing to write last."""
+        self._notifier: Notifier | None = None
+        self._stored: NotificationLog | None = None
+        """The notifier's log when NATS last had all of it."""
+        self._must_read = True
+        self._is_failing = False
+        self._wake = asyncio.Event()
 
-    async def exchange(self) -> None:
-        """Merge each log into the other. A damaged one in NATS is replaced. Raises `FAILURES`."""
+    @property
+    def is_stored(self) -> bool:
+        """Whether NATS has all that the notifier knows."""
+        return self._notifier is not None and self._notifier.shared_log == self._stored
+
+    @asynccontextmanager
+    async def sharing(self, notifier: Notifier) -> AsyncIterator[None]:
+        """Share the log of this notifier within the context. Call `check` regularly."""
+        self._notifier = notifier
+        self.invalidate()
+        try:
+            async with in_background(self._keep_exchanging(notifier), "sharing the notification log"):
+                yield
+        finally:
+            if not self._must_read:
+                await self._exchange(notifier)
+            self._notifier, self.is_loading = None, True
+
+    def check(self) -> None:
+        """Write the log if it has changed, or if the last attempt has failed."""
+        if self._must_read or not self.is_stored:
+            self._wake.set()
+
+    def invalidate(self) -> None:
+        """Read the key again, because values may have been missed."""
+        self._must_read, self._stored = True, None
+
+    def receive(self, data: bytes) -> bool:
+        """Merge a value of the key. Return whether it is complete; a damaged or incomplete one will be replaced."""
+        if self._notifier is None:
+            return False
+        try:
+            other = _read(data)
+        except SharingError as error:
+            _log.error("NATS: %s, and is replaced", error)
+        else:
+            self._notifier.merge(other | outdated(self._notifier.shared_log, other) if self.is_loading else other)
+            # Not `==`: recorders with other settings forget other entries, and would write without end.
+            if merged(other, _possible(self._notifier.shared_log)) == other:
+                return True
+        self._stored = None
+        return False
+
+    async def _keep_exchanging(self, notifier: Notifier) -> None:
         while True:
-            data, revision = await self._key.read()
-            if (data, self._notifier.shared_log) == self._settled:
-                return
-            try:
-                stored, is_damaged = _read(data), False
-            except SharingError as error:
-                _log.error("NATS: %s, and is replaced", error)
-                stored, is_damaged = {}, True
-            self._notifier.merge(stored)
-            own = {key: entry for key, entry in self._notifier.shared_log.items() if _is_possible(key, entry)}
-            # Not `own == stored`: gateways with other settings forget other entries, and would write without end.
-            if not is_damaged and merged(stored, own) == stored:
-                self._settled = data, self._notifier.shared_log
-                return
-            if await self._key.write(pack(own), revision):
-                return
+            await self._exchange(notifier)
+            self.is_loading = False
+            self._wake.clear()
+            await self._wake.wait()
+
+    async def _exchange(self, notifier: Notifier) -> None:
+        try:
+            if self._must_read:
+                is_complete = self.receive(await self._bucket.get(self._key))
+                self._must_read, self._stored = False, notifier.shared_log if is_complete else None
+            if not self.is_stored:
+                log = notifier.shared_log
+                await self._bucket.put(self._key, pack(_possible(log)), _WRITE_S)
+                self._stored = log
+            self._is_failing = False
+        except FAILURES as error:
+            if not (self._is_failing or isinstance(error, OSError)):  # the fleet reports an outage, once for all
+                _log.warning("NATS: the notification log %s is not stored: %s", self._key, error_name(error))
+            self._is_failing = True
+
+
+def is_finished(entry: SentAlert) -> bool:
+    """Return whether all channels have received the end of the alert."""
+    return entry.resolved is not None and not any(map(entry.due, entry.delivered))
+
+
+def outdated(own: NotificationLog, shared: NotificationLog) -> NotificationLog:
+    """Return, as finished, the entries of an earlier run that are so old that the shared log has forgotten them."""
+    finished = [entry.active.since_ns for entry in shared.values() if is_finished(entry)]
+    found: NotificationLog = {}
+    for key, entry in own.items():
+        if key not in shared and sum(since_ns > entry.active.since_ns for since_ns in finished) >= KEPT_ENTRIES:
+            found[key] = ended(entry, entry.active.text, entry.active.since_ns)
+            for channel in entry.delivered:
+                while notification := found[key].due(channel):
+                    found[key] = with_delivery(found[key], channel, notification)
+    return found
+
+
+def _possible(log: NotificationLog) -> NotificationLog:
+    return {key: entry for key, entry in log.items() if _is_possible(key, entry)}
 
 
 def _read(data: bytes) -> NotificationLog:
     log = unpack(data, _decoder, "the notification log") if data else {}
-    if not all(_is_possible(key, entry) for key, entry in log.items()):
+    if _possible(log) != log:
         raise SharingError("the notification log has impossible entries")
     return log
 

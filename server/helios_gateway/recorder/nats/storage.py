@@ -1,37 +1,30 @@
-"""Streams and keys in JetStream. Whatever is found there can be damaged, or be written by an attacker."""
+"""Keys in JetStream. Whatever is found there can be damaged, or be written by an attacker."""
 
-import logging
 import re
 import zlib
-from contextlib import suppress
 from typing import Any, Final, TypeVar
 
 import msgspec
-from nats.js.api import DiscardPolicy, Header, RetentionPolicy, StreamConfig, StreamInfo
-from nats.js.client import JetStreamContext
-from nats.js.errors import APIError, NotFoundError
+from nats.errors import Error as NatsError
+from nats.js.errors import NotFoundError
 
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
+from helios_gateway.recorder.nats.client import NatsConnection
 
-WRONG_LAST_SEQUENCE: Final = frozenset({10070, 10071, 10164})
-"""The codes of the errors that say that somebody else has written meanwhile."""
 _MAX_BYTES: Final = 16 * 1024 * 1024
-_DELETE: Final = {"KV-Operation": "DEL"}
 _INVALID_IN_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+", re.ASCII)
-_ESSENTIAL: Final = (
-    *("subjects", "retention", "max_age", "max_bytes", "max_consumers", "max_msgs", "max_msgs_per_subject"),
-    *("max_msg_size", "mirror", "no_ack", "sealed", "sources", "subject_transform"),
-)
-"""The settings that can keep a stream from working. An administrator can change others, such as the replicas."""
 
 T = TypeVar("T")
 
-_log = logging.getLogger(__name__)
-
 
 class SharingError(Exception):
-    """What is in NATS cannot be used or continued. The text is a clause for the user."""
+    """What is in NATS cannot be used. The text is a clause for the user."""
+
+
+MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError)
+"""nats-py does not check what it receives."""
+FAILURES: Final = (NatsError, OSError, SharingError, *MALFORMED)
 
 
 def shared_name(cluster: str) -> str:
@@ -53,74 +46,44 @@ def unpack(data: bytes, decoder: msgspec.json.Decoder[T], what: str) -> T:
         raise SharingError(f"{what} is damaged") from None
 
 
-def has_settings(info: StreamInfo, config: StreamConfig) -> bool:
-    """Return whether a stream can do what it was created for."""
+class Bucket:
+    """A key-value bucket. The methods raise `FAILURES`.
 
-    def settings(of: StreamConfig) -> list[object]:
-        values = (getattr(of, name) for name in _ESSENTIAL)
-        return [None if not value or value in (-1, RetentionPolicy.LIMITS) else value for value in values]
-
-    return settings(info.config) == settings(config)
-
-
-async def recreate(jetstream: JetStreamContext, config: StreamConfig) -> StreamInfo:
-    """Create an empty stream, instead of the one with that name if there is any. Raises `FAILURES`."""
-    with suppress(NotFoundError):
-        await jetstream.delete_stream(config.name or "")
-    return await jetstream.add_stream(config)
-
-
-class Key:
-    """The only key of a key-value bucket, which is created if it is missing, and replaced if its settings are wrong.
-
-    The methods raise `FAILURES`.
+    Unlike nats-py's `KeyValue`, it can write before JetStream has responded: subscribers of `subjects` get the value.
     """
 
-    def __init__(self, jetstream: JetStreamContext, bucket: str, key: str, replicas: int) -> None:
-        self._jetstream = jetstream
-        self._name = f"KV_{bucket}"
-        self._subject = f"$KV.{bucket}.{key}"
-        self._config = StreamConfig(
-            self._name,
-            subjects=[f"$KV.{bucket}.>"],
-            max_msgs_per_subject=1,
-            discard=DiscardPolicy.NEW,
-            allow_rollup_hdrs=True,
-            num_replicas=replicas,
-        )
-        self._is_checked = False
+    def __init__(self, connection: NatsConnection, name: str, ttl_s: float | None = None) -> None:
+        self.subjects = f"$KV.{name}.*"
+        self._nats = connection
+        self._name = name
+        self._ttl_s = ttl_s
+        self._may_be_missing = True
 
-    async def read(self) -> tuple[bytes, int]:
-        """Return the value and its revision; an empty value if there is none."""
-        if not self._is_checked:
-            await self._check()
-        self._is_checked = False
+    async def repair(self) -> None:
+        """Create the bucket if it is missing. This sends nothing while writes succeed."""
+        if self._may_be_missing:
+            jetstream, replicas = self._nats.jetstream(), self._nats.access.replicas
+            try:
+                await jetstream.key_value(self._name)
+            except NotFoundError:
+                await jetstream.create_key_value(bucket=self._name, ttl=self._ttl_s, replicas=replicas)
+            self._may_be_missing = False
+
+    async def get(self, key: str) -> bytes:
+        """Return the value; an empty one if there is none."""
         try:
-            message = await self._jetstream.get_last_msg(self._name, self._subject)
+            return (await (await self._nats.jetstream().key_value(self._name)).get(key)).value or b""
         except NotFoundError:
-            return b"", 0
-        self._is_checked = True
-        return message.data or b"", message.seq or 0
+            return b""
 
-    async def write(self, value: bytes, revision: int) -> bool:
-        """Replace the value that has this revision; an empty one deletes the key. Return False if it has another."""
-        headers = {Header.EXPECTED_LAST_SUBJECT_SEQUENCE.value: str(revision)}
-        was_checked, self._is_checked = self._is_checked, False
+    async def put(self, key: str, value: bytes, timeout_s: float) -> int:
+        """Store a value, and return its revision."""
         try:
-            await self._jetstream.publish(self._subject, value, headers=headers | ({} if value else _DELETE))
-        except APIError as error:
-            if error.err_code not in WRONG_LAST_SEQUENCE:
-                raise
-            return False
-        self._is_checked = was_checked
-        return True
+            return int((await self._nats.jetstream().publish(f"$KV.{self._name}.{key}", value, timeout_s)).seq)
+        except FAILURES:
+            self._may_be_missing = True
+            raise
 
-    async def _check(self) -> None:
-        try:
-            info = await self._jetstream.stream_info(self._name)
-        except NotFoundError:
-            await self._jetstream.add_stream(self._config)
-            return
-        if not has_settings(info, self._config):
-            _log.error("NATS: %s has wrong settings, and is replaced", self._name)
-            await recreate(self._jetstream, self._config)
+    async def delete(self, key: str) -> None:
+        """Delete a key, without waiting for a response."""
+        await self._nats.connected().publish(f"$KV.{self._name}.{key}", headers={"KV-Operation": "DEL"})

@@ -1,4 +1,4 @@
-"""Streams and keys, as far as they need no server."""
+"""Keys, as far as they need no server."""
 
 import re
 
@@ -9,7 +9,7 @@ from helios_gateway.recorder.nats.storage import shared_name
 pytestmark = pytest.mark.slow
 
 
-def test_no_two_clusters_share_a_stream() -> None:
+def test_no_two_clusters_share_a_key() -> None:
     clusters = ["orders", "orders EU", "orders/EU", "orders-EU", "日本", "中国", "10.0.0.1:2379", "10.0.0.1-2379"]
     names = [shared_name(cluster) for cluster in clusters]
     assert names[0] == "helios-orders"

@@ -1,0 +1,54 @@
+"""Decides which recorders watch a cluster, and which of them sends its alerts. Pure: each computes it for itself."""
+
+from collections.abc import Mapping
+from hashlib import blake2b
+from itertools import islice
+from typing import Final, NamedTuple
+
+from msgspec import Struct
+
+WATCHERS: Final = 2
+
+
+class Standing(NamedTuple):
+    """How well a recorder knows a cluster that it watches. Greater is better.
+
+    is_warm: it has watched for long enough to have found the faults that began before
+    """
+
+    has_data: bool = False
+    is_warm: bool = False
+
+
+class Presence(Struct, frozen=True):
+    """What a live recorder publishes. `configuration` is a digest of the names of all clusters that it can watch."""
+
+    configuration: str
+    watched: dict[str, Standing]
+
+
+def should_watch(recorder: str, cluster: str, live: Mapping[str, Presence]) -> bool:
+    """Return whether `recorder`, which is in `live` and has the cluster in its configuration, must watch it.
+
+    It starts if it is among the first two by rendezvous hashing, of the recorders that are known to have the cluster.
+    It stops only when two before it know the cluster as well as it does.
+    """
+    own, own_rank = live[recorder], _rank(recorder, cluster)
+
+    def replaces(other: Presence) -> bool:
+        if cluster in own.watched:
+            return cluster in other.watched and other.watched[cluster] >= own.watched[cluster]
+        return cluster in other.watched or other.configuration == own.configuration
+
+    before = (name for name, other in live.items() if replaces(other) and _rank(name, cluster) > own_rank)
+    return len(list(islice(before, WATCHERS))) < WATCHERS
+
+
+def watchers(cluster: str, live: Mapping[str, Presence]) -> list[str]:
+    """Return the recorders that watch the cluster, the best first. The first one holds the lease for its alerts."""
+    names = (name for name, presence in live.items() if cluster in presence.watched)
+    return sorted(names, key=lambda name: (live[name].watched[cluster], _rank(name, cluster)), reverse=True)
+
+
+def _rank(recorder: str, cluster: str) -> bytes:
+    return blake2b(f"{recorder}\n{cluster}".encode(), digest_size=8).digest()

@@ -1,0 +1,179 @@
+"""A cluster of a fleet: it is watched here only while it is assigned to this recorder, or has clients here."""
+
+import asyncio
+import dataclasses
+import logging
+import math
+import time
+from contextlib import suppress
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from helios_desktop.core.alerts.notifier import OWN_KINDS, Notifier
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.paths import journal_folder
+from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
+from helios_gateway.readiness import Check, ClusterReadiness
+from helios_gateway.recorder.checks import why_not_observing
+from helios_gateway.recorder.nats.division import WATCHERS, Standing
+from helios_gateway.recorder.nats.recordings import HOUR_NS, is_complete
+from helios_gateway.recorder.nats.shared_alerts import SharedAlerts, is_finished
+from helios_gateway.recorder.nats.storage import FAILURES, shared_name, unpack
+from helios_gateway.recorder.observed_cluster import ObservedCluster
+
+if TYPE_CHECKING:
+    from helios_gateway.recorder.nats.fleet import Fleet
+
+WARM_S: Final = 15.0
+"""Some rules need this long to find a fault. A successor watches beside its predecessor meanwhile."""
+LINGER_S: Final = 30.0
+"""How long a cluster is watched after its last client, which may be reconnecting."""
+_OVERVIEW_S: Final = 3.0
+_RECORDING_S: Final = 10.0
+_NOT_MINE: Final = {
+    is_watched: ClusterReadiness({}, {}, is_watched=is_watched, is_alerting=False) for is_watched in (False, True)
+}
+_Row = dict[str, str | int | bool | None]
+_decoder: Final = msgspec.json.Decoder(dict[str, str | bool | list[_Row | list[_Row]] | None])
+
+_log = logging.getLogger(__name__)
+
+
+class SharedCluster(ObservedCluster):
+    """`Fleet` sets `is_assigned` and `has_lease`, and calls `reconcile`. `key` is the cluster's name in NATS."""
+
+    def __init__(self, config: ClusterConfig, settings: SettingsFile, fleet: "Fleet") -> None:
+        super().__init__(config, settings)
+        self.key = shared_name(config.name)
+        self.journal = journal_of(config, journal_folder())
+        self.shared_alerts = SharedAlerts(fleet.alerts, self.key)
+        self.is_assigned = self.has_lease = False
+        self._fleet = fleet
+        self._log_path = notification_log_of(config, journal_folder())
+        self._tasks: dict[str, asyncio.Task[None]] = {}
+        self._is_released = asyncio.Event()
+        self._mine_since_s = self._needed_s = self._described_s = -math.inf
+        self._description: dict[str, Any] = {}
+
+    async def run(self) -> None:
+        """Run the fleet, unless another of its clusters does."""
+        await self._fleet.run()
+
+    @property
+    def is_mine(self) -> bool:
+        """Whether this recorder is one of the watchers that the others rely on."""
+        return self._runs("alerts")
+
+    def standing(self) -> Standing:
+        """Return how well this recorder knows the cluster."""
+        monitor = self._monitor
+        has_data = monitor is not None and not why_not_observing(monitor.state, monitor.now_ns())
+        return Standing(has_data, time.monotonic() - self._mine_since_s > WARM_S)
+
+    def resume(self) -> None:
+        """Watch the cluster if the last run left unfinished alerts, of which no other recorder may know."""
+        if not all(map(is_finished, Notifier(lambda: self.alert_settings, self._log_path).shared_log.values())):
+            self.is_assigned = True
+            self._fleet.active.add(self)
+            self.reconcile()
+
+    def keep_watched(self) -> None:
+        """Watch the cluster for `LINGER_S`, without alerts unless it is assigned to this recorder."""
+        self._needed_s = time.monotonic()
+        self._fleet.active.add(self)
+
+    def reconcile(self) -> bool:
+        """Start and stop what is due. Return False if nothing runs any more."""
+        self.shared_alerts.check()
+        if self.is_assigned and not self.is_mine:
+            self._mine_since_s = time.monotonic()
+            self._tasks["alerts"] = self._fleet.tasks.start(self._alert())
+        elif not self.is_assigned and self._can_hand_over():
+            self._is_released.set()
+        is_needed = self.is_mine or time.monotonic() - self._needed_s < LINGER_S
+        if is_needed and not self._runs("watch"):
+            self._tasks["watch"] = self._fleet.tasks.start(self._watch_and_forget())
+        elif not is_needed and self._runs("watch") and not self._tasks["watch"].cancelling():
+            self._tasks["watch"].cancel()
+        return self._runs("watch")
+
+    def readiness(self) -> ClusterReadiness:
+        """Return no checks for a cluster that other recorders are responsible for."""
+        if not (self.is_mine or self._fleet.is_starting):
+            return _NOT_MINE[self._monitor is not None]
+        readiness = super().readiness()
+        return dataclasses.replace(readiness, checks={**readiness.checks, Check.SHARING: self._fleet.problem})
+
+    def overview(self) -> dict[str, Any] | None:
+        """Return what the web page shows. For the cluster of others, that is their response to the previous call."""
+        if not self.is_mine:
+            if not self._runs("overview"):
+                self._tasks["overview"] = self._fleet.tasks.start(self._ask_for_overview())
+            if time.monotonic() - self._described_s < _OVERVIEW_S:
+                return dict(self._description)
+        return super().overview()
+
+    async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
+        """Write what any recorder has of that time to a new file. Return False if that is nothing. Raises OSError."""
+        now_ns = time.time_ns()
+        await self._flush_recording()
+        if self._monitor is not None and await is_complete(self.journal, since_ns, min(until_ns, now_ns)):
+            return await super().write_recording(target, since_ns, until_ns)
+        if until_ns > now_ns - 2 * HOUR_NS:
+            for recorder in self._fleet.other_watchers(self.key)[:WATCHERS]:
+                with suppress(*FAILURES):
+                    await self._fleet.ask(recorder, "recording", self.key, _RECORDING_S)
+        return await self._fleet.recordings.find(self.key, self.journal, since_ns, until_ns, target)
+
+    async def store_recording(self) -> None:
+        """Store the running hour in NATS, and the one before it. A failure is logged."""
+        await self._flush_recording()
+        hour = time.time_ns() // HOUR_NS
+        for recent in (hour, hour - 1):
+            await self._fleet.recordings.store(self.key, self.journal, recent)
+
+    def _runs(self, task: str) -> bool:
+        return task in self._tasks and not self._tasks[task].done()
+
+    def _is_sending(self) -> bool:
+        return self.has_lease and not self.shared_alerts.is_loading
+
+    def _can_hand_over(self) -> bool:
+        """Return whether the successors can send all notifications that are left."""
+        if self._alerting is None or any(self._alerting.notifier.due_counts.values()):
+            return False
+        has_own = any(alert.kind in OWN_KINDS and alert.until_ns is None for alert in self._alerting.all)
+        return self.shared_alerts.is_stored and not has_own
+
+    async def _flush_recording(self) -> None:
+        if self._monitor is not None:
+            await self._monitor.flush_recording()
+
+    async def _alert(self) -> None:
+        _log.info("this recorder now watches %s", self._config.name)
+        self._is_released.clear()
+        with self._fleet.recordings.storing(self.key, self.journal):
+            async with self._notifying() as notifier, self.shared_alerts.sharing(notifier):
+                await self._is_released.wait()
+        _log.info("other recorders now watch %s", self._config.name)
+        if self._log_path is not None:
+            with suppress(OSError):  # if the cluster came back while NATS is down, this log would send old news
+                await asyncio.to_thread(self._log_path.unlink)
+
+    async def _watch_and_forget(self) -> None:
+        try:
+            await self._watch()
+        finally:
+            self._forget()
+
+    async def _ask_for_overview(self) -> None:
+        for recorder in self._fleet.other_watchers(self.key)[:WATCHERS]:
+            with suppress(*FAILURES):
+                data = await self._fleet.ask(recorder, "overview", self.key, _OVERVIEW_S / 3)
+                self._description = {"advice": [], **unpack(data, _decoder, "the overview")}
+                self._described_s = time.monotonic()
+                return
+        self.keep_watched()

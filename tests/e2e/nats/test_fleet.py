@@ -1,0 +1,150 @@
+"""Three recorders in this process divide one simulated cluster, over a real NATS server."""
+
+import asyncio
+import signal
+import time
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, field
+from itertools import pairwise
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.alerts.channels import DeliveryError, Notification
+from helios_desktop.core.alerts.conditions import DELAYS_S
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
+from helios_gateway.admission.limits import Limits
+from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.recorder.nats import shared_cluster
+from helios_gateway.recorder.nats.access import NatsAccess
+from helios_gateway.recorder.nats.fleet import Fleet
+from helios_gateway.recorder.nats.shared_cluster import SharedCluster
+from helios_gateway.simulation.engine.faults import Start, Stop
+from helios_gateway.simulation.engine.simulation import Simulation
+from helios_gateway.simulation.simulated_cluster import SimulatedCluster
+from tests.e2e.nats.gateways import NatsServer
+from tests.gateway.served import until
+
+pytestmark = pytest.mark.real_server
+
+
+@dataclass
+class Recorders:
+    """The cluster at each recorder, and what their alert command has accepted or refused."""
+
+    nodes: SimulatedCluster
+    tasks: dict[SharedCluster, asyncio.Task[None]] = field(default_factory=dict)
+    delivered: list[Notification] = field(default_factory=list)
+    refused: list[Notification] | None = None
+
+    async def deliver(self, _channel: object, _settings: object, notification: Notification) -> None:
+        """Stand in for the command."""
+        if self.refused is not None:
+            self.refused.append(notification)
+            raise DeliveryError("Refused.", "")
+        self.delivered.append(notification)
+
+    async def divided(self) -> list[SharedCluster]:
+        """Wait until two watch and one alerts. Return all, beginning with that one and the other watcher."""
+
+        def duties(cluster: SharedCluster) -> int:
+            return cluster.readiness().is_alerting + cluster.readiness().is_watched + cluster.standing().has_data
+
+        await until(lambda: sorted(filter(None, map(duties, self.tasks))) == [2, 3])
+        return sorted(self.tasks, key=duties, reverse=True)
+
+    async def stop(self, *clusters: SharedCluster) -> None:
+        """End these recorders."""
+        for cluster in clusters:
+            self.tasks[cluster].cancel()
+        done, _pending = await asyncio.wait([self.tasks.pop(cluster) for cluster in clusters])
+        assert all(task.cancelled() for task in done)
+
+
+@pytest.fixture
+async def recorders(server: NatsServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Recorders]:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setattr(shared_cluster, "WARM_S", 0.0)
+    monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {**DELAYS_S, "incident": 0.0})
+    (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
+    made = Recorders(SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock()))
+    monkeypatch.setattr("helios_desktop.core.alerts.notifier.deliver", made.deliver)
+    gateway = Gateway({"": made.nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
+    async with gateway.serving():
+        addresses = tuple(parse_address(port.url) for port in gateway.ports.values())
+        for name in "abc":
+            config = ClusterConfig("orders", addresses, Credentials("admin", "admin123"), saved_id=name)
+            access = NatsAccess((f"nats://127.0.0.1:{server.port}",))
+            (cluster,) = Fleet(access, [config], SettingsFile(tmp_path), name).clusters.values()
+            made.tasks[cluster] = asyncio.create_task(cluster.run())
+        try:
+            yield made
+        finally:
+            await made.stop(*made.tasks)
+
+
+async def first_recorded_ns(cluster: SharedCluster, target: Path) -> int:
+    """Fetch the last ten minutes, and return when they begin."""
+    assert await cluster.write_recording(target, time.time_ns() - 600 * 10**9, time.time_ns())
+    with JournalReader(target) as reader:
+        times = [observation.received_ns for _seq, observation in reader.observations()]
+    assert all(earlier <= later for earlier, later in pairwise(times))
+    return times[0]
+
+
+async def test_any_recorder_serves_the_page_the_history_and_clients(
+    recorders: Recorders, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    *_watchers, other = await recorders.divided()
+    await until(lambda: len(other._fleet.other_watchers(other.key)) == 2)
+    await until(lambda: len((other.overview() or {}).get("members", ())) == 3)
+    assert await first_recorded_ns(other, tmp_path / "part.helios")
+    assert not other.readiness().is_watched
+    other.keep_watched()
+    await until(lambda: len(other.members()) == 3)
+    assert (other.readiness().checks, other.readiness().is_alerting) == ({}, False)
+    monkeypatch.setattr(shared_cluster, "LINGER_S", 0.0)
+    await until(lambda: not other.members())
+
+
+async def test_undelivered_alert_and_history_survive_a_move(recorders: Recorders, tmp_path: Path) -> None:
+    *watchers, successor = await recorders.divided()
+    recorders.refused, began_ns = [], time.time_ns()
+    await recorders.nodes.apply(Stop("node3"))
+    await until(lambda: bool(recorders.refused))
+    await recorders.stop(*watchers)
+    refused, recorders.refused = recorders.refused[0], None
+    await recorders.nodes.apply(Start("node3"))
+    await until(lambda: refused.id in {notification.id for notification in recorders.delivered})
+    assert await first_recorded_ns(successor, tmp_path / "part.helios") < began_ns
+
+
+async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
+    recorders: Recorders, server: NatsServer
+) -> None:
+    clusters = await recorders.divided()
+    server.send(signal.SIGSTOP)
+    await until(lambda: all(cluster.readiness().is_alerting and cluster.members() for cluster in clusters))
+    await until(lambda: all("running standalone" in str(cluster.readiness().problems) for cluster in clusters))
+    await recorders.nodes.apply(Stop("node3"))
+    await until(lambda: len(recorders.delivered) >= 3)
+    server.wipe()
+    server.start()
+    holder, _standby, other = await recorders.divided()
+    assert not holder.readiness().problems
+    assert other._log_path is not None
+    assert not other._log_path.exists()
+
+    bucket = holder._fleet.alerts
+    await bucket.put(holder.key, b"damaged", 60)
+
+    async def is_replaced() -> bool:
+        return await bucket.get(holder.key) != b"damaged"
+
+    await until(is_replaced)
