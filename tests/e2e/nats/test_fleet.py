@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
 
+import aiohttp
 import pytest
 
 from helios_desktop.core.alerts.channels import DeliveryError, Notification
@@ -16,8 +17,11 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import watch
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
@@ -104,13 +108,33 @@ async def test_any_recorder_serves_the_page_the_history_and_clients(
     *_watchers, other = await recorders.divided()
     await until(lambda: len(other._fleet.other_watchers(other.key)) == 2)
     await until(lambda: len((other.overview() or {}).get("members", ())) == 3)
-    assert await first_recorded_ns(other, tmp_path / "part.helios")
+    await first_recorded_ns(other, tmp_path / "part.helios")
     assert not other.readiness().is_watched
-    other.keep_watched()
-    await until(lambda: len(other.members()) == 3)
-    assert (other.readiness().checks, other.readiness().is_alerting) == ({}, False)
-    monkeypatch.setattr(shared_cluster, "LINGER_S", 0.0)
-    await until(lambda: not other.members())
+    gateway, monitors = Gateway({"orders": other}, GatewayOptions(DEMO_ACCOUNTS, port=0)), list[Monitor]()
+    opened_ns = time.time_ns()
+
+    def has_history() -> bool:
+        assert monitors[-1].history is not None
+        with JournalReader(monitors[-1].history) as reader:
+            return any(observation.received_ns < opened_ns for _seq, observation in reader.observations())
+
+    async with gateway.serving(), aiohttp.ClientSession(gateway.ports[""].url) as http:
+        config = ClusterConfig("orders", (parse_address(gateway.ports[""].url),), Credentials("admin", "admin123"))
+        async with in_background(watch(config, tmp_path / "app", time.time_ns, monitors.append, pytest.fail), "app"):
+            await until(lambda: any(len(monitor.state.members) == 3 for monitor in monitors))
+            await until(has_history)
+        assert (other.readiness().checks, other.readiness().is_alerting) == ({}, False)
+        async with http.post("/api/auth/login", json={"username": "admin", "password": "admin123"}) as response:
+            path = f"/ws/cluster?token={(await response.json())['token']}"
+        async with http.ws_connect(path) as socket:
+            last = await socket.receive_json()
+        with monkeypatch.context() as patch:
+            patch.setattr(shared_cluster, "LINGER_S", 0.0)
+            await until(lambda: not other.members())
+        other.keep_watched()
+        await until(lambda: bool(other.members()))
+        async with http.ws_connect(f"{path}&since={last['boot']}:{last['seq']}") as socket:
+            assert "cannot resume" in await socket.receive_str()
 
 
 async def test_undelivered_alert_and_history_survive_a_move(recorders: Recorders, tmp_path: Path) -> None:

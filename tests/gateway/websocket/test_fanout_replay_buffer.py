@@ -7,7 +7,6 @@ from hypothesis import strategies as st
 from helios_desktop.core.model.topics import Topic
 from helios_gateway.websocket.envelopes import EncodedMessage
 from helios_gateway.websocket.fanout import MESSAGE_OVERHEAD_BYTES, ReplayBuffer, ResumePoint, parse_since
-from tests.gateway.fake_clients import FakeClients
 
 
 def _size(messages: list[EncodedMessage]) -> int:
@@ -65,21 +64,3 @@ def test_invalid_resume_point_is_none(text: str) -> None:
 def test_parsing_a_resume_point_never_raises(text: str) -> None:
     found = parse_since(text)
     assert found is None or f"{found.boot}:{found.seq}" == text or text.partition(":")[2].startswith("0")
-
-
-async def test_nobody_resumes_across_a_time_in_which_the_gateway_followed_another_stream() -> None:
-    crowd = FakeClients()
-    client, transport = crowd.joined()
-    for stream, number in (("shared", 7), ("alone", 0), ("shared", 20)):
-        crowd.envelopes.change_stream(stream, number)
-        crowd.channel.restart()
-        crowd.channel.send(client, "pong", None)
-        crowd.channel.publish("status", {})
-    crowd.channel.flush()
-    received = transport.messages()
-    assert [(one["boot"], one["seq"], one["prev"]) for one in received[2:4]] == [
-        ("alone", 500_001, 0),
-        ("alone", 500_002, 500_001),
-    ]
-    assert not crowd.channel.resume(crowd.newcomer()[0], received[1]["seq"])
-    assert crowd.channel.resume(crowd.newcomer()[0], received[4]["seq"])

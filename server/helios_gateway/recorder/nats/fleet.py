@@ -36,6 +36,8 @@ RENEWAL_S: Final = 1.0
 EXPIRY_S: Final = 5.0
 _ELECTION_S: Final = 15.0
 """If JetStream stores nothing for longer, the cause is not a change of its leader."""
+_LISTENING_STEPS: Final = 25
+"""How long to wait for the others at the start. Steps are counted, so that a busy start does not use up the time."""
 _KEY_TTL_S: Final = 60.0
 _STOP_S: Final = 3.0
 _MAX_RECORDERS: Final = 2_000
@@ -100,7 +102,7 @@ class Fleet:
         self._peers = Peers()
         self._configurations: dict[str, str] = {}
         self._is_running = False
-        self._start_s = self._echo_s = self._stored_s = math.inf
+        self._echo_s = self._stored_s = math.inf
 
     async def run(self) -> None:
         """Watch this recorder's share until cancelled. Further calls return at once."""
@@ -112,7 +114,6 @@ class Fleet:
             cluster.use_alert_settings(*settings)
             cluster.resume()
         self._echo_s = self._stored_s = time.monotonic()
-        self._start_s = self._echo_s + EXPIRY_S / 2
         try:
             await run_until_first_end(
                 self._keep_divided(),
@@ -131,13 +132,13 @@ class Fleet:
         return (await self._nats.connected().request(f"helios.{recorder}.{subject}.{cluster}", b"", timeout_s)).data
 
     async def _keep_divided(self) -> None:
+        for _step in range(_LISTENING_STEPS):
+            await asyncio.sleep(RENEWAL_S / 10)
+        self.is_starting = False
         while True:
-            now_s = time.monotonic()
-            self._peers.expire(now_s)
-            self.is_starting = now_s < self._start_s
-            if not self.is_starting:
-                self._divide()
-                self._check_nats(now_s)
+            self._peers.expire(time.monotonic())
+            self._divide()
+            self._check_nats(time.monotonic())
             await asyncio.sleep(RENEWAL_S / 2)
 
     def _divide(self) -> None:
