@@ -1,7 +1,9 @@
 """Health checks for probes (`/healthz` and `/readyz`, without a token) and metrics for Prometheus (`/metrics`)."""
 
 import asyncio
+import math
 from collections.abc import Callable, Container, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from aiohttp import hdrs, web
@@ -9,7 +11,7 @@ from aiohttp import hdrs, web
 from helios_gateway.accounts.auth import AuthService
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, header_token
-from helios_gateway.backend import ClusterBackend
+from helios_gateway.backend import ClusterBackend, Notice, Watching
 from helios_gateway.metrics.counters import Gauges, Metrics
 from helios_gateway.overload import OVERLOADED, Overload
 from helios_gateway.readiness import Check, ClusterReadiness
@@ -31,13 +33,17 @@ class GatewayHealth:
 
     def __init__(self, clusters: Mapping[str, ClusterBackend]) -> None:
         self._clusters = clusters
+        self._watched = dict(clusters)
+        """The checks of each second leave out the others, of which there can be thousands."""
+        for name, cluster in clusters.items():
+            cluster.listen(partial(self._on_notice, name))
         self.is_draining = False
         self.has_failed = False
         self.overload = Overload()
 
     def is_alive(self) -> bool:
         """Return whether the time of all clusters advances, or is paused on request. Call it from the event loop."""
-        last_tick_s = min(cluster.last_tick_s for cluster in self._clusters.values())
+        last_tick_s = min((cluster.last_tick_s for cluster in self._watched.values()), default=math.inf)
         return not self.has_failed and asyncio.get_running_loop().time() - last_tick_s <= STALL_TIMEOUT_S
 
     def readiness(self) -> dict[str, ClusterReadiness]:
@@ -58,7 +64,8 @@ class GatewayHealth:
             return False, [OVERLOADED]  # it explains the other problems
         if reason := self._why_not_serving():
             return False, [reason]
-        problems = {name: readiness.problems for name, readiness in self.readiness().items() if readiness.checks}
+        watched = ((name, cluster.readiness()) for name, cluster in self._watched.items())
+        problems = {name: readiness.problems for name, readiness in watched if readiness and readiness.checks}
         is_ready, lines = True, []
         for check in Check:
             failed = [f"{name}: {found[check]}" for name, found in problems.items() if check in found]
@@ -71,12 +78,19 @@ class GatewayHealth:
         """Return whether the gateway serves clients, and observes, records and delivers for every cluster."""
         return self.report()[0]
 
+    def _on_notice(self, name: str, notice: Notice) -> None:
+        match notice:
+            case Watching(is_watched=True):
+                self._watched[name] = self._clusters[name]
+            case Watching():
+                self._watched.pop(name, None)
+
     def _why_not_serving(self) -> str:
         if self.is_draining:
             return "The server is stopping"
         if not self.is_alive():
             return "The cluster is stalled"
-        for cluster in self._clusters.values():
+        for cluster in self._watched.values():
             # A gateway that watches a real cluster is needed most when all nodes are down.
             if not cluster.observations_protocol and not any(map(cluster.is_running, cluster.members())):
                 return "No node of the cluster is running"

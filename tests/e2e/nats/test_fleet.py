@@ -25,6 +25,7 @@ from helios_desktop.core.system.tasks import in_background
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.http.health import GatewayHealth
 from helios_gateway.recorder.nats import shared_cluster
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.fleet import Fleet
@@ -152,10 +153,12 @@ async def test_undelivered_alert_and_history_survive_a_move(recorders: Recorders
 async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
     recorders: Recorders, server: NatsServer
 ) -> None:
+    healths = [GatewayHealth({"orders": cluster}) for cluster in recorders.tasks]
     clusters = await recorders.divided()
+    await until(lambda: all(health.is_ready() for health in healths))
     server.send(signal.SIGSTOP)
     await until(lambda: all(cluster.readiness().is_alerting and cluster.members() for cluster in clusters))
-    await until(lambda: all("running standalone" in str(cluster.readiness().problems) for cluster in clusters))
+    await until(lambda: all("running standalone" in str(health.report()) for health in healths))
     await recorders.nodes.apply(Stop("node3"))
     await until(lambda: len(recorders.delivered) >= 3)
     server.wipe()
@@ -164,6 +167,9 @@ async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
     assert not holder.readiness().problems
     assert other._log_path is not None
     assert not other._log_path.exists()
+    await recorders.nodes.apply(Start("node3"))
+    sent = recorders.delivered
+    await until(lambda: {alert.id for alert in sent} == {alert.id for alert in sent if alert.until_ns})
 
     bucket = holder._fleet.alerts
     await bucket.put(holder.key, b"damaged", 60)

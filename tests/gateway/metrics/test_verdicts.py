@@ -32,6 +32,7 @@ HEALTH: Final = ClusterHealth(
     Health.DEGRADED, writes=Writes.WORKING, has_leader=True, term=7, tolerance=0, members=MEMBERS
 )
 STOPPED: Final = incident_of(subject="b", cause="stopped", since_ns=1, severity=Severity.WARNING)
+DUTIES: Final = ["helios_cluster_watched", "helios_cluster_alerting"]
 DEGRADED: Final = ClusterReadiness(dict.fromkeys(Check, ""), {"webhook": 2}, HEALTH, (STOPPED, STOPPED))
 
 
@@ -70,6 +71,8 @@ def test_verdicts_are_exported() -> None:
     assert {name: value for name, value in found.items() if value} == {
         **{f"helios_gateway_{check}": 1 for check in Check},
         "helios_gateway_due_notifications webhook": 2,
+        "helios_cluster_watched": 1,
+        "helios_cluster_alerting": 1,
         "helios_cluster_health degraded": 1,
         "helios_cluster_writes working": 1,
         "helios_cluster_has_leader": 1,
@@ -81,6 +84,10 @@ def test_verdicts_are_exported() -> None:
     }
     assert found["helios_cluster_failure_tolerance"] == found["helios_cluster_health healthy"] == 0
     assert not [name for name in found if name.startswith("helios_member_role b")]
+
+
+def test_cluster_of_other_recorders_has_no_verdicts() -> None:
+    assert values(ClusterReadiness({}, {}, is_watched=False, is_alerting=False)) == dict.fromkeys(DUTIES, 0)
 
 
 def test_each_fault_that_lasts_is_exported_and_brief_slowness_is_a_notice() -> None:
@@ -101,7 +108,7 @@ def test_each_fault_that_lasts_is_exported_and_brief_slowness_is_a_notice() -> N
 def test_unknown_is_neither_zero_nor_the_last_value(readiness: ClusterReadiness) -> None:
     found = values(readiness)
     assert found["helios_gateway_observing"] == (not readiness.problems)
-    assert [name for name in found if not name.startswith("helios_gateway_")] == []
+    assert [name for name in found if not name.startswith("helios_gateway_")] == DUTIES
 
 
 @pytest.mark.real_server

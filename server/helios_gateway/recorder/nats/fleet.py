@@ -135,6 +135,8 @@ class Fleet:
         for _step in range(_LISTENING_STEPS):
             await asyncio.sleep(RENEWAL_S / 10)
         self.is_starting = False
+        for cluster in set(self.clusters.values()) - self.active:
+            cluster.forget()
         while True:
             self._peers.expire(time.monotonic())
             self._divide()

@@ -12,10 +12,12 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from helios_desktop.core.alerts.notifier import OWN_KINDS, Notifier
+from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
+from helios_gateway.backend import Watching
 from helios_gateway.readiness import Check, ClusterReadiness
 from helios_gateway.recorder.checks import why_not_observing
 from helios_gateway.recorder.nats.division import WATCHERS, Standing
@@ -100,6 +102,12 @@ class SharedCluster(ObservedCluster):
             self._tasks["watch"].cancel()
         return self._runs("watch")
 
+    def forget(self) -> None:
+        """Drop what is known, and report that the cluster is not watched here."""
+        self._monitor, self._state, self._last_tick_s = None, ClusterState(), math.inf
+        self._members, self._running = (), frozenset()
+        self._notify(Watching(is_watched=False))
+
     def readiness(self) -> ClusterReadiness:
         """Return no checks for a cluster that other recorders are responsible for."""
         if not (self.is_mine or self._fleet.is_starting):
@@ -164,10 +172,11 @@ class SharedCluster(ObservedCluster):
                 await asyncio.to_thread(self._log_path.unlink)
 
     async def _watch_and_forget(self) -> None:
+        self._notify(Watching(is_watched=True))
         try:
             await self._watch()
         finally:
-            self._forget()
+            self.forget()
 
     async def _ask_for_overview(self) -> None:
         for recorder in self._fleet.other_watchers(self.key)[:WATCHERS]:
