@@ -217,7 +217,7 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
                 changed.append(replace(ending, since_ns=min(alert.since_ns, cleared_ns), until_ns=cleared_ns))
     resolved = [*alerts.resolved, *(alert for alert in changed if alert.until_ns is not None)]
     number = alerts.last_number
-    # Time goes back if a gateway continues with the state of a gateway that has another clock.
+    # Time goes back if a client continues with the state of a recorder that has another clock.
     gap_ns = now_ns - alerts.checked_ns
     unseen_ns = gap_ns - min(max(gap_ns, 0), MAX_CHECK_INTERVAL_NS)
     for key, condition in conditions.items():

@@ -26,6 +26,9 @@ REPEAT_NS: Final = 3_600 * NS
 Stage = tuple[bool, Severity, int]
 """How far an alert has come: whether it is resolved, its severity, and how often it was repeated."""
 _NOTHING: Final[Stage] = (False, Severity.INFO, -1)
+_MAX_COUNT: Final = 2**62 - 1
+"""Odd, so that a forged number of votes cannot keep back an end."""
+_Count = Annotated[int, Meta(ge=0, le=_MAX_COUNT)]
 
 
 class SentAlert(Struct, frozen=True):
@@ -33,6 +36,8 @@ class SentAlert(Struct, frozen=True):
 
     active, resolved: the latest notification of each status
     delivered:        the channels that were set while it was active, with the stage that each has received
+    votes:            rises to an odd number if a recorder proposes the end, and to an even number if one objects
+    end_number:       the order of the ends in the log, which the clocks of several recorders cannot give
     """
 
     kind: AlertKind
@@ -40,15 +45,18 @@ class SentAlert(Struct, frozen=True):
     active: Notification
     resolved: Notification | None = None
     delivered: Mapping[AlertChannel, Stage] = {}
+    votes: _Count = 0
+    end_number: _Count = 0
 
     @property
     def key(self) -> AlertKey:
         """The key of its condition."""
         return self.kind, self.subject
 
-    def has_ended(self, alert: Alert) -> bool:
-        """Return whether this is the end of that alert, and not of an earlier one with the same key."""
-        return self.key == alert.key and self.resolved is not None and (self.resolved.until_ns or 0) >= alert.since_ns
+    @property
+    def objections(self) -> int:
+        """How often a recorder has objected to a proposed end."""
+        return self.votes // 2
 
     def due(self, channel: AlertChannel) -> Notification | None:
         """Return what the channel must get next. An alert that is over by now is still sent before its end."""
@@ -74,7 +82,7 @@ def _stage(notification: Notification) -> Stage:
 
 
 def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -> SentAlert:
-    """Return the entry for a new alert. Gateways that share their observations give it the same id."""
+    """Return the entry for a new alert."""
     first_id = "-".join(filter(None, (cluster, alert.kind, alert.subject, str(alert.since_ns // NS))))
     alert_id, times = first_id, 1
     while alert_id in log:  # a crash loop, for example, is dated back to an earlier incident
@@ -86,10 +94,10 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
     )
 
 
-def continued(entry: SentAlert, alert: Alert, channels: Iterable[AlertChannel], now_ns: int) -> SentAlert:
+def continued(entry: SentAlert, alert: Alert, now_ns: int) -> SentAlert:
     """Return the entry of an alert that is active.
 
-    It is due again with a higher severity, a reminder, a new channel, or trouble that it has not announced yet.
+    It is due again with a higher severity, a reminder, or trouble that it has not announced yet.
     """
     active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
     if alert.kind == "incident":
@@ -106,7 +114,24 @@ def continued(entry: SentAlert, alert: Alert, channels: Iterable[AlertChannel], 
             nodes=nodes,
             troubles=active.troubles | alert.troubles,
         )
-    return replace(entry, active=active, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
+    return replace(entry, active=active)
+
+
+def with_channels(entry: SentAlert, channels: Iterable[AlertChannel]) -> SentAlert:
+    """Return the entry, due at each of these channels that it did not have."""
+    return replace(entry, delivered={**dict.fromkeys(channels, _NOTHING), **entry.delivered})
+
+
+def with_vote(entry: SentAlert, *, is_over: bool) -> SentAlert:
+    """Return the entry with a proposal to end it, or with an objection if there is a proposal."""
+    return entry if entry.votes % 2 == is_over else replace(entry, votes=min(entry.votes + 1, _MAX_COUNT))
+
+
+def numbered(entry: SentAlert, log: NotificationLog) -> SentAlert:
+    """Return the entry, marked as the latest end of the log if it is resolved."""
+    if entry.resolved is None:
+        return entry
+    return replace(entry, end_number=min(1 + max(other.end_number for other in log.values()), _MAX_COUNT))
 
 
 def ended(entry: SentAlert, text: str, until_ns: int, *, is_end_seen: bool = True) -> SentAlert:
@@ -146,6 +171,8 @@ def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
         alert,
         active=max(alert.active, other.active, key=order),
         resolved=max(filter(None, (alert.resolved, other.resolved)), key=order, default=None),
+        votes=max(alert.votes, other.votes),
+        end_number=max(alert.end_number, other.end_number),
         delivered={
             channel: max(alert.delivered.get(channel, _NOTHING), other.delivered.get(channel, _NOTHING))
             for channel in {*alert.delivered, *other.delivered}
@@ -156,9 +183,9 @@ def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
 def pruned(log: NotificationLog, channels: Collection[AlertChannel]) -> tuple[NotificationLog, int]:
     """Return the log in order, without old finished entries, and how many due ones had to be dropped."""
     entries = sorted(log.items(), key=lambda item: (item[1].active.since_ns, item[0]))
-    ends = sorted((entry.resolved.until_ns or 0, key) for key, entry in entries if entry.resolved is not None)
-    due = [key for _until_ns, key in ends if any(map(log[key].due, channels))]
-    finished = [key for _until_ns, key in ends if not any(map(log[key].due, channels))]
+    ends = sorted((entry.end_number, entry.resolved.until_ns or 0, key) for key, entry in entries if entry.resolved)
+    due = [key for *_order, key in ends if any(map(log[key].due, channels))]
+    finished = [key for *_order, key in ends if not any(map(log[key].due, channels))]
     excess = max(len(finished) - KEPT_ENTRIES, len(entries) - MAX_ENTRIES, 0)
     dropped = set([*finished, *due, *(key for key, entry in entries if entry.resolved is None)][:excess])
     return {key: entry for key, entry in entries if key not in dropped}, max(0, excess - len(finished))

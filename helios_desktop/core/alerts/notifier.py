@@ -28,10 +28,10 @@ from helios_desktop.core.alerts.channels import (
     channels_of,
     deliver,
 )
-from helios_desktop.core.alerts.conditions import Alerts, seems_over
+from helios_desktop.core.alerts.conditions import Alerts
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
-from helios_desktop.core.cluster.state import ClusterState
-from helios_desktop.core.config.settings import AlertKind, AlertSettings
+from helios_desktop.core.alerts.reconciler import EXCHANGE_CHECKS, LAG_CHECKS, OWN_KINDS, AlertCheck, Reconciler
+from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
@@ -41,12 +41,8 @@ from helios_desktop.core.system.root import check_trusted
 from helios_desktop.core.system.tasks import keep_running
 from helios_desktop.core.system.threads import in_thread
 
-UNSEEN_END_CHECKS: Final = 15
-"""For how many checks the alert of an earlier run must seem over. Some rules need that long to find its cause again."""
-STANDBY_CHECKS: Final = 30
+STANDBY_CHECKS: Final = LAG_CHECKS + EXCHANGE_CHECKS
 """For how many checks a notification is left to the gateway that sends. That one may lack the channel, or a route."""
-OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
-"""Alerts about this process, which no other gateway can send or resolve."""
 _SAVE_WAIT_S: Final = 2.0
 """How long a notification waits for the log to be written. A disk that hangs must not keep it back."""
 _SAVE_RETRY_S: Final = 5.0
@@ -92,7 +88,7 @@ class Notifier:
         self._now = now
         self._sleep = sleep
         self._entries = {} if path is None else _read(path)
-        self._checks_over = Counter[str]()
+        self._reconciler = Reconciler()
         self._checks_due = Counter[tuple[str, AlertChannel]]()
         self._failures: dict[AlertChannel, str] = {}
         self._wake = {channel: asyncio.Event() for channel in AlertChannel}
@@ -132,56 +128,26 @@ class Notifier:
 
     def update(self, source: ClusterSource, alerts: Alerts, changed: Collection[Alert]) -> None:
         """Compare the log with the alerts. Call it after each check, with the result of `check_alerts`."""
-        settings, entries = self._settings(), dict(self._entries)
+        settings, config = self._settings(), source.config
         channels = channels_of(settings)
         if channels and not self._has_file:
             self._has_file = True
             self._is_changed.set()  # reserves the space
-        unresolved = {key: entry for key, entry in entries.items() if entry.resolved is None}
-        if channels and not settings.is_quiet(self._now()):
-            known = {entry.key for entry in unresolved.values()}
-            back = (incident for incident in source.state.open_incidents if incident.back_ns is not None)
-            ending = {*alerts.cleared, *(("incident", incident.subject) for incident in back)}
-            for alert in alerts.active.values():
-                if alert.key in known:
-                    continue
-                entry = notification_log.opened(entries, alert, source.config.name, environment_of(source))
-                # Another gateway can have sent its end earlier than this one would, which may be replaying the stream.
-                may_be_behind = alert.key in ending or not self._sends(alert)
-                is_sent = may_be_behind and any(other.has_ended(alert) for other in entries.values())
-                if settings.notifies(alert.kind, source.config.saved_id) and not is_sent:
-                    unresolved[entry.active.id] = entry
-        for key, entry in unresolved.items():
-            if (active := alerts.active.get(entry.key)) is not None:
-                self._checks_over.pop(key, None)
-                entries[key] = notification_log.continued(entry, active, channels, alerts.checked_ns)
-            elif self._sends(entry):
-                entries[key] = self._ended(key, entry, source.state, alerts, changed)
+        active = alerts.active.values() if channels and not settings.is_quiet(self._now()) else ()
+        wanted = [alert for alert in active if settings.notifies(alert.kind, config.saved_id)]
+        check = AlertCheck(
+            config.name, environment_of(source), source.state, alerts, changed, wanted, channels, self._is_sending()
+        )
+        entries = self._reconciler.reconcile(self._entries, check)
+        if not check.has_lease:  # its new entries have waited already
+            new = entries.keys() - self._entries.keys()
+            self._checks_due.update({(key, channel): LAG_CHECKS for key in new for channel in channels})
         due = ((key, channel) for key, entry in entries.items() for channel in channels if entry.due(channel))
         self._checks_due = Counter({channel: self._checks_due[channel] + 1 for channel in due})
         self._replace(entries)
 
-    def _ended(
-        self, key: str, entry: SentAlert, state: ClusterState, alerts: Alerts, changed: Collection[Alert]
-    ) -> SentAlert:
-        """Return an entry without an active alert: resolved if there is evidence for that, otherwise unchanged."""
-        is_delayed = entry.kind != "incident" and entry.key in alerts.pending
-        is_over = not is_delayed and seems_over(entry.key, entry.active.nodes, state, entry.active.troubles)
-        for alert in reversed(alerts.resolved):
-            until_ns = alert.until_ns or 0
-            # Times alone prove nothing: the entry can be from a gateway with another clock.
-            if alert.key == entry.key and (alert in changed or (is_over and until_ns >= entry.active.since_ns)):
-                return notification_log.ended(entry, alert.text, until_ns)
-        # It is from an earlier run, or from another gateway.
-        self._checks_over[key] = self._checks_over[key] + 1 if is_over else 0
-        if self._checks_over[key] < UNSEEN_END_CHECKS:
-            return entry
-        del self._checks_over[key]
-        until_ns = alerts.checked_ns - (UNSEEN_END_CHECKS - 1) * NS
-        return notification_log.ended(entry, entry.active.text, until_ns, is_end_seen=False)
-
-    def _sends(self, alert: Alert | SentAlert) -> bool:
-        return alert.kind in OWN_KINDS or self._is_sending()
+    def _sends(self, entry: SentAlert) -> bool:
+        return entry.kind in OWN_KINDS or self._is_sending()
 
     def _replace(self, entries: NotificationLog) -> None:
         if entries != self._entries:

@@ -14,9 +14,12 @@ from helios_desktop.core.alerts.notification_log import (
     continued,
     ended,
     merged,
+    numbered,
     opened,
     pruned,
+    with_channels,
     with_delivery,
+    with_vote,
 )
 from helios_desktop.core.model.event_types import Severity
 
@@ -28,12 +31,16 @@ BLIND = Alert(1, "observer_lost", "", "No data.", Severity.WARNING, 0, 0)
 def logs(draw: st.DrawFn) -> NotificationLog:
     """Return the log of a gateway after some steps of the same alert."""
     entry = opened({}, BLIND, "prod", "")
-    for step in draw(st.lists(st.sampled_from(["continue", "deliver", "end"]), max_size=6)):
+    for step in draw(st.lists(st.sampled_from(["continue", "deliver", "vote", "end"]), max_size=6)):
         channel, at_ns = draw(st.sampled_from(AlertChannel)), draw(st.integers(0, 2)) * REPEAT_NS
         if step == "deliver" and (due := entry.due(channel)) is not None:
             entry = with_delivery(entry, channel, due)
         elif step == "continue" and entry.resolved is None:
-            entry = continued(entry, replace(BLIND, severity=draw(st.sampled_from(Severity))), [channel], at_ns)
+            entry = continued(
+                with_channels(entry, [channel]), replace(BLIND, severity=draw(st.sampled_from(Severity))), at_ns
+            )
+        elif step == "vote":
+            entry = with_vote(entry, is_over=draw(st.booleans()))
         elif step == "end" and entry.resolved is None:
             entry = ended(entry, "Over.", at_ns, is_end_seen=draw(st.booleans()))
     return {entry.active.id: entry}
@@ -48,9 +55,9 @@ def test_order_of_merges_does_not_matter(one: NotificationLog, two: Notification
 
 def test_alert_is_sent_again_when_it_names_trouble_for_the_first_time() -> None:
     vague = replace(BLIND, kind="incident", text="No leader.")
-    entry, texts = opened({}, vague, "prod", ""), []
+    entry, texts = with_channels(opened({}, vague, "prod", ""), [WEBHOOK]), []
     for nodes in ((), (), ("n1",), ("n1", "n3"), ("n3",), ("n1", "n3")):
-        entry = continued(entry, replace(vague, text=" ".join(nodes), troubles=frozenset(nodes)), [WEBHOOK], 0)
+        entry = continued(entry, replace(vague, text=" ".join(nodes), troubles=frozenset(nodes)), 0)
         if (due := entry.due(WEBHOOK)) is not None:
             entry = with_delivery(entry, WEBHOOK, due)
             texts.append((due.repeat, due.text))
@@ -61,7 +68,7 @@ def resolved_alerts(count: int, *, is_delivered: bool) -> NotificationLog:
     log: NotificationLog = {}
     for number in range(count):
         alert = replace(BLIND, subject=str(number))
-        entry = ended(continued(opened(log, alert, "prod", ""), alert, [WEBHOOK], 0), "Over.", number)
+        entry = ended(with_channels(opened(log, alert, "prod", ""), [WEBHOOK]), "Over.", number)
         while is_delivered and (due := entry.due(WEBHOOK)) is not None:
             entry = with_delivery(entry, WEBHOOK, due)
         log[entry.active.id] = entry
@@ -71,6 +78,12 @@ def resolved_alerts(count: int, *, is_delivered: bool) -> NotificationLog:
 def test_only_the_latest_finished_entries_are_kept() -> None:
     log, dropped = pruned(resolved_alerts(KEPT_ENTRIES + 5, is_delivered=True), [WEBHOOK])
     assert ({int(entry.subject) for entry in log.values()}, dropped) == (set(range(5, KEPT_ENTRIES + 5)), 0)
+
+
+def test_latest_end_is_kept_although_its_clock_is_behind() -> None:
+    log = resolved_alerts(KEPT_ENTRIES + 1, is_delivered=True)
+    key = next(iter(log))
+    assert key in pruned(log | {key: numbered(log[key], log)}, [WEBHOOK])[0]
 
 
 def test_due_entries_are_dropped_only_if_the_log_is_full() -> None:

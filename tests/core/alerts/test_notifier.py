@@ -208,17 +208,6 @@ async def test_other_gateway_sends_what_the_observing_one_does_not_deliver(chat:
     assert len({body["id"] for body in bodies}) == 1
 
 
-async def test_gateway_that_replays_an_alert_that_has_ended_does_not_send_it_again(chat: Chat) -> None:
-    async with running(AlertSettings(webhook=chat.url)) as first, running(AlertSettings(webhook=chat.url)) as second:
-        first.run(60, but=("node3",))
-        first.run(40)
-        await delivered(first, chat)
-        second.is_sending = False
-        second.notifier.merge(first.notifier.shared_log)
-        second.run(60, but=("node3",))
-        assert await delivered(second, chat) == []
-
-
 async def test_each_of_several_gateways_reports_that_its_recording_failed(
     chat: Chat, monkeypatch: pytest.MonkeyPatch
 ) -> None:

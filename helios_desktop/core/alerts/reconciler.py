@@ -1,0 +1,170 @@
+"""Decides how the alerts of one recorder change a notification log that others can share. No input or output.
+
+Recorders watch independently, so they can disagree about anything, including the time. An alert therefore matches the
+unresolved entry with its key, and waits are counted in checks.
+
+- The lease holder enters at once what it sees begin, worsen or end. A standby enters what is still missing later.
+- Any other end is proposed first. A recorder that still sees the trouble objects.
+- If trouble outlasts the end that another recorder saw, it becomes a new alert.
+"""
+
+import socket
+from collections import Counter
+from collections.abc import Collection, Hashable, Iterator
+from dataclasses import dataclass
+from typing import Final
+
+from msgspec.structs import replace
+
+from helios_desktop.core.alerts import notification_log
+from helios_desktop.core.alerts.alert import Alert, AlertKey
+from helios_desktop.core.alerts.channels import AlertChannel
+from helios_desktop.core.alerts.conditions import Alerts, is_reporting, seems_over
+from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.settings import AlertKind
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.timestamps import NS
+
+OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
+"""Alerts about this process, which no other recorder can send or resolve."""
+UNSEEN_END_CHECKS: Final = 15
+"""For how many checks an alert must seem over if its end was not just seen. Some rules need that long to find it."""
+LAG_CHECKS: Final = 20
+"""By how many checks two recorders can differ about the same change."""
+EXCHANGE_CHECKS: Final = 10
+"""How long a change of the log can take to reach the other recorders, and their reaction to come back."""
+
+
+@dataclass(frozen=True)
+class AlertCheck:
+    """What a recorder knows after one check.
+
+    alerts, changed: the result of `check_alerts`
+    wanted:          the active alerts that can get a new entry now, according to the settings
+    """
+
+    cluster: str
+    environment: str
+    state: ClusterState
+    alerts: Alerts
+    changed: Collection[Alert]
+    wanted: Collection[Alert]
+    channels: Collection[AlertChannel]
+    has_lease: bool
+
+    def decides(self, kind: AlertKind) -> bool:
+        """Return whether alerts of this kind need not wait for another recorder."""
+        return self.has_lease or kind in OWN_KINDS
+
+    def can_see(self, alert: Alert) -> bool:
+        """Return whether there is data behind an active alert. An incident also stays open without data."""
+        return alert.kind != "incident" or any(map(is_reporting, self.state.observers.values()))
+
+    def is_current(self, alert: Alert) -> bool:
+        """Return whether the trouble of an active alert is observed now, and not only waiting for its end."""
+        back = (("incident", incident.subject) for incident in self.state.open_incidents if incident.back_ns)
+        return self.can_see(alert) and alert.key not in {*self.alerts.cleared, *back}
+
+    def end_of(self, number: int | None) -> Alert | None:
+        """Return the alert with this number if it is resolved."""
+        return next((alert for alert in reversed(self.alerts.resolved) if alert.number == number), None)
+
+    def worded(self, alert: Alert) -> Alert:
+        """Return an alert as it is entered. Data that only a standby lacks says nothing about the cluster."""
+        if self.has_lease or alert.kind != "observer_lost":
+            return alert
+        text = (
+            f"The recorder on {socket.gethostname()} gets no data from {alert.subject or 'the cluster'}. "
+            "The other recorder does not report that, so check the connection from this host."
+        )
+        return replace(alert, text=text, severity=Severity.WARNING)
+
+
+class Reconciler:
+    """Remembers how the alerts of this run relate to the entries of the log."""
+
+    def __init__(self) -> None:
+        self._numbers: dict[str, int] = {}
+        """The number of the alert that last matched each unresolved entry."""
+        self._entered: dict[AlertKey, Alert] = {}
+        """The active alerts, as they were when they last matched an entry."""
+        self._waiting: dict[int, Alert] = {}
+        """By number, the alerts that are left to the lease holder for now. They can be over."""
+        self._counts, self._previous_counts = Counter[Hashable](), Counter[Hashable]()
+
+    def reconcile(self, log: NotificationLog, check: AlertCheck) -> NotificationLog:
+        """Return the log after a check. Call it exactly once per check."""
+        self._previous_counts, self._counts = self._counts, Counter()
+        log = dict(log)
+        for alert in self._missing(log, check):
+            entry = notification_log.opened(log, check.worded(alert), check.cluster, check.environment)
+            log[entry.active.id] = notification_log.with_channels(entry, check.channels)
+            self._numbers[entry.active.id] = alert.number
+        unresolved = {key: entry for key, entry in log.items() if entry.resolved is None}
+        for key, entry in unresolved.items():
+            if (active := check.alerts.active.get(entry.key)) is not None:
+                self._numbers[key], self._entered[entry.key] = active.number, active
+                log[key] = self._continued(entry, active, check)
+            else:
+                log[key] = notification_log.numbered(self._ended(entry, check), log)
+        self._numbers = {key: number for key, number in self._numbers.items() if key in unresolved}
+        self._entered = {key: alert for key, alert in self._entered.items() if key in check.alerts.active}
+        return log
+
+    def _count(self, *what: Hashable) -> int:
+        """Return in how many consecutive checks this was counted, including the present check."""
+        self._counts[what] = self._previous_counts[what] + 1
+        return self._counts[what]
+
+    def _missing(self, log: NotificationLog, check: AlertCheck) -> Iterator[Alert]:
+        """Yield the alerts that need a new entry now."""
+        known = {entry.key for entry in log.values() if entry.resolved is None}
+        new = {alert.number: alert for alert in check.wanted if alert.key not in known and self._is_news(alert, check)}
+        candidates, self._waiting = self._waiting | new, {}
+        for number, alert in candidates.items():
+            if alert.key in known:
+                continue
+            if check.decides(alert.kind) or self._count("missing", number) > LAG_CHECKS:
+                known.add(alert.key)
+                yield alert
+            else:
+                self._waiting[number] = alert
+
+    def _is_news(self, alert: Alert, check: AlertCheck) -> bool:
+        """Return False if another recorder has merely seen the end of this alert sooner."""
+        entered = self._entered.get(alert.key)
+        if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):
+            return True
+        return check.is_current(alert) and self._count("outlasting", alert.number) > LAG_CHECKS
+
+    def _continued(self, entry: SentAlert, alert: Alert, check: AlertCheck) -> SentAlert:
+        entry = notification_log.with_channels(entry, check.channels)
+        if check.can_see(alert):
+            entry = notification_log.with_vote(entry, is_over=False)
+        updated = notification_log.continued(entry, check.worded(alert), check.alerts.checked_ns)
+        if check.decides(alert.kind):
+            return updated
+        is_missing = updated != entry and check.is_current(alert)
+        return updated if is_missing and self._count("update", entry.active.id) > LAG_CHECKS else entry
+
+    def _ended(self, entry: SentAlert, check: AlertCheck) -> SentAlert:
+        """Return an entry without an active alert, resolved if there is enough evidence for that."""
+        active = entry.active
+        seen = check.end_of(self._numbers.get(active.id))
+        if seen is None:
+            is_delayed = entry.kind != "incident" and entry.key in check.alerts.pending
+            if is_delayed or not seems_over(entry.key, active.nodes, check.state, active.troubles):
+                return entry
+            until_ns = check.alerts.checked_ns - (UNSEEN_END_CHECKS - 1) * NS
+            ended = notification_log.ended(entry, active.text, until_ns, is_end_seen=False)
+        else:
+            text = active.text if entry.kind == "observer_lost" else seen.text
+            ended = notification_log.ended(entry, text, seen.until_ns or 0)
+            if seen in check.changed and check.decides(entry.kind):
+                return ended
+        checks = self._count("over", active.id, entry.objections)
+        if checks >= UNSEEN_END_CHECKS:
+            return ended
+        is_proposing = checks >= UNSEEN_END_CHECKS - EXCHANGE_CHECKS
+        return notification_log.with_vote(entry, is_over=True) if is_proposing else entry

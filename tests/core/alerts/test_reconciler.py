@@ -1,0 +1,216 @@
+"""Recorders that watch independently, and merge their logs late, send each alert and its end once."""
+
+import random
+import socket
+from collections import deque
+from collections.abc import Iterator, Sequence
+from functools import cache
+from types import SimpleNamespace
+from typing import NamedTuple, cast
+
+import pytest
+
+from helios_desktop.core.alerts.alert import Condition
+from helios_desktop.core.alerts.channels import AlertChannel, Notification
+from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, check_alerts, find_conditions
+from helios_desktop.core.alerts.notification_log import NotificationLog, with_delivery
+from helios_desktop.core.alerts.notifier import STANDBY_CHECKS, Notifier
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.monitor import Monitor
+from tests.core.alerts.test_alerting import ClusterWithMonitor
+from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
+
+SETTINGS, WEBHOOK = AlertSettings(webhook="http://127.0.0.1:1/"), AlertChannel.WEBHOOK
+ONCE = ["active", "resolved"]
+
+
+class View(NamedTuple):
+    """What a recorder sees at one check."""
+
+    state: ClusterState
+    found: ConditionReport
+
+
+@cache
+def healthy() -> Monitor:
+    cluster = ClusterWithMonitor(AlertSettings())
+    cluster.run(10)
+    return cluster.monitor
+
+
+def view(*troubles: str, text: str = "Trouble.") -> View:
+    """Return an incident with these troubles, or calm. The state is healthy, so it protects no alert from its end."""
+    names = frozenset(troubles)
+    condition = Condition("incident", "health", text, Severity.WARNING, due=names, named=names)
+    return View(healthy().state, ConditionReport((condition,) if troubles else ()))
+
+
+def blind(*troubles: str) -> View:
+    lost = Condition("observer_lost", "", "No data.", Severity.CRITICAL)
+    return View(ClusterState(), ConditionReport((lost, *view(*troubles).found.conditions)))
+
+
+class Watchers:
+    """Notifiers whose clocks differ by `skews_s`, and whose logs reach the others after `delay` checks."""
+
+    def __init__(self, skews_s: Sequence[int] = (0, -18_000), delay: int = 2) -> None:
+        self.holder: int | None = 0
+        self.sent: list[Notification] = []
+        self._skews_s, self._second = skews_s, 1_800_000_000
+        self._notifiers = [self._notifier(number) for number in range(len(skews_s))]
+        self._alerts = [Alerts()] * len(skews_s)
+        self._logs = deque[list[NotificationLog]]([[]] * delay)
+
+    def _notifier(self, number: int) -> Notifier:
+        return Notifier(lambda: SETTINGS, None, is_sending=lambda: self.holder == number)
+
+    def restart(self, number: int) -> None:
+        """Let a recorder forget all except its log."""
+        log = self._notifiers[number].shared_log
+        self._notifiers[number], self._alerts[number] = self._notifier(number), Alerts()
+        self._notifiers[number].merge(log)
+
+    def run(self, seconds: int, *views: View | None) -> list[str]:
+        """Let each recorder check its view, unless that is None. Return the statuses of all that was sent so far."""
+        for _second in range(seconds):
+            self._second += 1
+            arrived = self._logs.popleft()
+            for number, seen in enumerate(views):
+                if seen is not None:
+                    self._check(number, seen, arrived)
+            self._logs.append([notifier.shared_log for notifier in self._notifiers])
+        return ["resolved" if sent.until_ns else "active" for sent in self.sent]
+
+    def _check(self, number: int, seen: View, arrived: list[NotificationLog]) -> None:
+        notifier, now_ns = self._notifiers[number], (self._second + self._skews_s[number]) * NS
+        for log in arrived:
+            notifier.merge(log)
+        self._alerts[number], changed = check_alerts(self._alerts[number], seen.found, now_ns)
+        source = cast("ClusterSource", SimpleNamespace(state=seen.state, config=healthy().config))
+        notifier.update(source, self._alerts[number], changed)
+        for key, notification in notifier._due(WEBHOOK).items():
+            self.sent.append(notification)
+            notifier.merge({key: with_delivery(notifier.shared_log[key], WEBHOOK, notification)})
+
+
+@pytest.mark.parametrize("is_orderly", [True, False])
+@pytest.mark.parametrize("seed", range(20))
+def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderly: bool) -> None:
+    """An orderly lease is free until the log has arrived. Otherwise, each change of it can cause a duplicate."""
+    rng = random.Random(seed)
+    count, delay = rng.choice((2, 3)), rng.randint(1, 4)
+    watchers = Watchers([rng.choice((0, 3, 18_000, -18_000)) for _number in range(count)], delay)
+    for _fault in range(2):
+        end = rng.randint(70, 120)
+        seeing = rng.sample(range(count), rng.randint(1, count))
+        periods = {number: range(rng.randrange(12), end + rng.randrange(12)) for number in seeing}
+        changes, restart = (rng.randrange(40), end + rng.randrange(20)), rng.randrange(end + 20)
+        for second in range(end + 70):
+            if second == restart:
+                watchers.restart(rng.randrange(count))
+            if is_orderly and second in changes:
+                watchers.holder = None
+            if second - delay in changes:
+                watchers.holder = rng.randrange(count)
+            views = (view("a", text=str(n)) if second in periods.get(n, ()) else view() for n in range(count))
+            statuses = watchers.run(1, *views)
+            assert second != end or set(statuses) == {"active"}
+        ids = {sent.id for sent in watchers.sent}
+        assert ids == {sent.id for sent in watchers.sent if sent.until_ns}
+        assert statuses == ONCE if is_orderly else statuses.count("active") <= 2
+        watchers.sent.clear()
+
+
+@pytest.mark.parametrize("is_standby_lost", [False, True])
+def test_fault_that_only_the_standby_sees_is_one_alert(*, is_standby_lost: bool) -> None:
+    watchers = Watchers()
+    assert watchers.run(STANDBY_CHECKS // 2, view(), view("a")) == []
+    assert watchers.run(STANDBY_CHECKS // 2, view(), view("a")) == ["active"]
+    assert watchers.run(300, view(), view("a")) == ["active"]
+    assert watchers.run(30, view(), None if is_standby_lost else view()) == ONCE
+
+
+def test_short_fault_is_sent_although_the_lease_holder_hangs() -> None:
+    watchers = Watchers()
+    watchers.run(3, None, view("a"))
+    assert watchers.run(90, None, view()) == ONCE
+
+
+def test_trouble_that_outlasts_its_end_is_one_further_alert() -> None:
+    watchers = Watchers()
+    watchers.run(30, view("a"), view("a"))
+    assert watchers.run(300, view(), view("a")) == [*ONCE, "active"]
+    assert watchers.run(60, view(), view()) == ONCE * 2
+
+
+def test_other_cause_at_the_standby_is_one_update_if_it_lasts() -> None:
+    watchers = Watchers()
+    assert watchers.run(15, view("a"), view("b")) == ["active"]
+    watchers.run(200, view("a"), view("b"))
+    assert [sent.repeat for sent in watchers.sent] == [0, 1]
+
+
+def test_blind_standby_names_itself_until_the_holder_is_blind_too() -> None:
+    watchers = Watchers((0, 3))
+    watchers.run(200, view(), blind())
+    watchers.run(30, blind(), blind())
+    own, both = watchers.sent
+    assert own.text.startswith(f"The recorder on {socket.gethostname()} gets no data")
+    assert (own.severity, both.severity, both.text) == (Severity.WARNING, Severity.CRITICAL, "No data.")
+
+
+def test_blind_recorder_neither_keeps_an_incident_open_nor_repeats_it() -> None:
+    watchers = Watchers()
+    watchers.run(30, view("a"), None)
+    watchers.holder = 1
+    watchers.run(200, blind("a"), view())
+    assert [bool(sent.until_ns) for sent in watchers.sent if "incident" in sent.id] == [False, True]
+
+
+def views_of(observations: Sequence[Observation]) -> Iterator[View]:
+    state = ClusterState()
+    for observation in observations:
+        state, events = fold(state, observation)
+        if observation.kind is Kind.TICK:
+            yield View(state, find_conditions(state, events))
+
+
+def sent_by(first: Sequence[View | None], second: Sequence[View | None], move: int) -> list[tuple[bool, int]]:
+    """Return whether each notification is an end, and its repeat. The lease moves at the check `move`."""
+    watchers = Watchers((0, 7), delay=1)
+    for check, views in enumerate(zip(first, second, strict=True)):
+        watchers.holder = int(check >= move)
+        watchers.run(1, *views)
+    return [(bool(sent.until_ns), sent.repeat) for sent in watchers.sent]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["power-off-leader", "power-off-two", "crash-loop", "one-way-cut", "quota-exceeded"])
+def test_pair_sends_what_one_recorder_sends_about_a_real_fault(name: str) -> None:
+    run = read_run(RECORDINGS / f"{name}{SUFFIX}")
+    views = list(views_of(run.product))
+    early = [*views, *[views[-1]] * 60]
+    never = len(early)
+    alone = sent_by(early, [None] * never, never)
+    assert alone
+    for offset in (1, 4, 12):
+        late = [*[None] * offset, *early[:-offset]]
+        assert sent_by(early, late, never) == sent_by(late, early, never) == alone
+        assert sent_by(early, late, len(views) // 2) == alone
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["power-off-leader", "power-off-two", "one-way-cut", "quota-exceeded"])
+def test_successor_that_starts_during_a_real_fault_neither_ends_nor_repeats_its_alert(name: str) -> None:
+    run = read_run(RECORDINGS / f"{name}{SUFFIX}")
+    views, successor = list(views_of(run.product)), list(views_of(run.late))
+    start = sum(seen.state.now_ns < successor[0].state.now_ns for seen in views)
+    first = views[: start + len(successor)]
+    second = [*[None] * start, *successor][: len(first)]
+    assert sent_by(first, second, start) == sent_by(first, [None] * len(first), len(first)) != []
