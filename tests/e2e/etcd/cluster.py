@@ -26,6 +26,8 @@ from tests.e2e.etcd.network import PeerNetwork
 from tests.programs import find_server
 
 ETCD: Final = find_server("etcd", "etcd")
+HOSTS: Final = ("127.0.0.1", "127.0.0.2", "127.0.0.3")
+"""The certificates are valid for these."""
 
 _FIRST_PORT: Final = 10_000 + 1_000 * int(os.environ.get("PYTEST_XDIST_WORKER", "gw0")[2:])
 _ports: Final = iter(random.SystemRandom().sample(range(_FIRST_PORT, _FIRST_PORT + 1_000), 1_000))
@@ -79,7 +81,7 @@ def create_certificates(folder: Path) -> Certificates:
     authority.cert_pem.write_to_path(paths["ca"])
     for name in ("server", "client"):
         # Without a common name, which etcd would take for the name of a user.
-        issued = authority.issue_cert("127.0.0.1")
+        issued = authority.issue_cert(*HOSTS)
         issued.cert_chain_pems[0].write_to_path(paths[name])
         issued.private_key_pem.write_to_path(paths[f"{name}_key"])
     return Certificates(**paths)
@@ -97,6 +99,8 @@ class EtcdMember:
     peer_port: int = field(default_factory=free_port)
     """The port of the proxy, which forwards to `own_peer_port` (see `PeerNetwork`)."""
     own_peer_port: int = field(default_factory=free_port)
+    host: str = HOSTS[0]
+    """Where it listens for clients."""
     _process: subprocess.Popen[bytes] | None = None
     _strace: subprocess.Popen[str] | None = None
     _is_frozen: bool = False
@@ -104,7 +108,7 @@ class EtcdMember:
     @property
     def url(self) -> str:
         """The address for clients."""
-        return f"{'https' if self.certificates else 'http'}://127.0.0.1:{self.port}"
+        return f"{'https' if self.certificates else 'http'}://{self.host}:{self.port}"
 
     @property
     def peer_url(self) -> str:

@@ -1,0 +1,52 @@
+"""Serves the metrics of real members from a cache, so that hundreds of monitors cost etcd no more than a few."""
+
+import asyncio
+import ssl
+import time
+from collections.abc import AsyncIterator, Iterable
+from contextlib import AsyncExitStack, asynccontextmanager
+from typing import Final
+
+from aiohttp import ClientError, ClientSession, TCPConnector, hdrs, web
+
+from tests.e2e.etcd.cluster import Certificates, EtcdMember, free_port
+
+_MAX_AGE_S: Final = 0.2
+"""Less than the jitter that a monitor allows for when it counts the heartbeats of links."""
+
+
+class _Cache:
+    def __init__(self, member: EtcdMember, http: ClientSession) -> None:
+        self._member, self._http = member, http
+        self._body, self._expires_s = b"", 0.0
+        self._reading = asyncio.Lock()
+
+    async def respond(self, _request: web.BaseRequest) -> web.Response:
+        async with self._reading:
+            if (now_s := time.monotonic()) > self._expires_s:
+                try:
+                    async with self._http.get(f"{self._member.url}/metrics") as response:
+                        self._body, self._expires_s = await response.read(), now_s + _MAX_AGE_S
+                except ClientError:
+                    return web.Response(status=502)
+        return web.Response(body=self._body, headers={hdrs.CONTENT_ENCODING: "gzip"})
+
+
+@asynccontextmanager
+async def cached_metrics(members: Iterable[EtcdMember], files: Certificates) -> AsyncIterator[int]:
+    """Serve with TLS and gzip, as etcd does. Yield the port, which is the same for all: each needs its own `host`."""
+    client = ssl.create_default_context(cafile=files.ca)
+    client.load_cert_chain(files.client, files.client_key)
+    server = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH)
+    server.load_cert_chain(files.server, files.server_key)
+    port, headers = free_port(), {hdrs.ACCEPT_ENCODING: "gzip"}
+    async with (
+        ClientSession(connector=TCPConnector(ssl=client), headers=headers, auto_decompress=False) as http,
+        AsyncExitStack() as stack,
+    ):
+        for member in members:
+            runner = web.ServerRunner(web.Server(_Cache(member, http).respond, access_log=None), shutdown_timeout=1)
+            await runner.setup()
+            stack.push_async_callback(runner.cleanup)
+            await web.TCPSite(runner, member.host, port, ssl_context=server).start()
+        yield port
