@@ -21,6 +21,7 @@ from helios_desktop.core.alerts.alert import Alert, AlertKey
 from helios_desktop.core.alerts.channels import AlertChannel
 from helios_desktop.core.alerts.conditions import Alerts, is_reporting, seems_over
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
+from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
@@ -98,7 +99,7 @@ class Reconciler:
         self._previous_counts, self._counts = self._counts, Counter()
         log = dict(log)
         for alert in self._missing(log, check):
-            entry = notification_log.opened(log, check.worded(alert), check.cluster, check.environment)
+            entry = notification_log.opened(log, alert, check.cluster, check.environment)
             log[entry.active.id] = notification_log.with_channels(entry, check.channels)
             self._numbers[entry.active.id] = alert.number
         unresolved = {key: entry for key, entry in log.items() if entry.resolved is None}
@@ -120,10 +121,14 @@ class Reconciler:
     def _missing(self, log: NotificationLog, check: AlertCheck) -> Iterator[Alert]:
         """Yield the alerts that need a new entry now."""
         known = {entry.key for entry in log.values() if entry.resolved is None}
-        new = {alert.number: alert for alert in check.wanted if alert.key not in known and self._is_news(alert, check)}
-        candidates, self._waiting = self._waiting | new, {}
+        candidates, self._waiting = self._waiting, {}
+        for alert in check.wanted:
+            if alert.key not in known and alert.key not in check.alerts.cleared and self._is_news(alert, check):
+                candidates[alert.number] = check.worded(alert)
+        # A standby that began to watch after members were lost only knows that it gets no data from them.
+        is_loss_explained = not check.has_lease and ("incident", HEALTH) in known
         for number, alert in candidates.items():
-            if alert.key in known:
+            if alert.key in known or (is_loss_explained and alert.kind == "observer_lost"):
                 continue
             if check.decides(alert.kind) or self._count("missing", number) > LAG_CHECKS:
                 known.add(alert.key)
@@ -143,7 +148,7 @@ class Reconciler:
         if check.can_see(alert):
             entry = notification_log.with_vote(entry, is_over=False)
         updated = notification_log.continued(entry, check.worded(alert), check.alerts.checked_ns)
-        if check.decides(alert.kind):
+        if check.decides(alert.kind) and alert.key not in check.alerts.cleared:
             return updated
         is_missing = updated != entry and check.is_current(alert)
         return updated if is_missing and self._count("update", entry.active.id) > LAG_CHECKS else entry

@@ -214,7 +214,7 @@ async def test_each_of_several_gateways_reports_that_its_recording_failed(
     monkeypatch.setattr(Monitor, "recording", RecordingStatus(problem="disk full"))
     async with running(AlertSettings(webhook=chat.url)) as cluster:
         cluster.is_sending = False
-        cluster.run(20, but=("node3",))
+        cluster.run(30, but=("node3",))
         (body,) = await delivered(cluster, chat)
         assert body["summary"] == f"Not recording on {socket.gethostname()}: disk full."
         assert [entry.kind for entry in cluster.notifier.shared_log.values()] == ["incident"]

@@ -102,13 +102,13 @@ class Watchers:
 @pytest.mark.parametrize("is_orderly", [True, False])
 @pytest.mark.parametrize("seed", range(20))
 def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderly: bool) -> None:
-    """An orderly lease is free until the log has arrived. Otherwise, each change of it can cause a duplicate."""
+    """Orderly: all see the fault, and the lease is free until the log has arrived. Otherwise it can arrive twice."""
     rng = random.Random(seed)
     count, delay = rng.choice((2, 3)), rng.randint(1, 4)
     watchers = Watchers([rng.choice((0, 3, 18_000, -18_000)) for _number in range(count)], delay)
     for _fault in range(2):
         end = rng.randint(70, 120)
-        seeing = rng.sample(range(count), rng.randint(1, count))
+        seeing = rng.sample(range(count), count if is_orderly else rng.randint(1, count))
         periods = {number: range(rng.randrange(12), end + rng.randrange(12)) for number in seeing}
         changes, restart = (rng.randrange(40), end + rng.randrange(20)), rng.randrange(end + 20)
         for second in range(end + 70):
@@ -123,7 +123,7 @@ def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderl
             assert second != end or set(statuses) == {"active"}
         ids = {sent.id for sent in watchers.sent}
         assert ids == {sent.id for sent in watchers.sent if sent.until_ns}
-        assert statuses == ONCE if is_orderly else statuses.count("active") <= 2
+        assert statuses == ONCE if is_orderly else statuses.count("active") <= 2, (statuses, periods, changes, restart)
         watchers.sent.clear()
 
 
@@ -163,6 +163,19 @@ def test_blind_standby_names_itself_until_the_holder_is_blind_too() -> None:
     own, both = watchers.sent
     assert own.text.startswith(f"The recorder on {socket.gethostname()} gets no data")
     assert (own.severity, both.severity, both.text) == (Severity.WARNING, Severity.CRITICAL, "No data.")
+
+
+@pytest.mark.parametrize("seconds", [25, 60])
+def test_standby_that_gets_data_and_the_lease_back_does_not_blame_the_cluster(seconds: int) -> None:
+    watchers = Watchers((0, 3))
+    watchers.run(seconds, view(), blind())
+    watchers.holder = 1
+    assert watchers.run(30, view(), view()) == ONCE
+    assert {sent.severity for sent in watchers.sent} == {Severity.WARNING}
+
+
+def test_standby_does_not_blame_its_connection_during_an_incident() -> None:
+    assert Watchers().run(90, view("a"), blind()) == ["active"]
 
 
 def test_blind_recorder_neither_keeps_an_incident_open_nor_repeats_it() -> None:

@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from helios_desktop.core.alerts.notifier import OWN_KINDS, Notifier
+from helios_desktop.core.alerts.notifier import Notifier
+from helios_desktop.core.alerts.reconciler import OWN_KINDS
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
