@@ -56,8 +56,10 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
     is scaled up to all that were due.
 11. Two recorders watch it under ten names, one also two hostile servers: the mean time until the webhook has an alert.
 12. Generated logs of three members become a recording. The peer is `jq -c 'select(.level=="warn")'`.
+13. The etcd of row 10 under 40 names, polled every 2 s, on recorders with one NATS server: means of 20 s. The idle cost
+    is that of the third recorder of a single cluster.
 """
-ROWS: Final = range(1, 13)
+ROWS: Final = range(1, 14)
 
 
 @dataclass(frozen=True)

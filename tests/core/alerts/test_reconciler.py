@@ -123,7 +123,7 @@ def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderl
             assert second != end or set(statuses) == {"active"}
         ids = {sent.id for sent in watchers.sent}
         assert ids == {sent.id for sent in watchers.sent if sent.until_ns}
-        assert statuses == ONCE if is_orderly else statuses.count("active") <= 2, (statuses, periods, changes, restart)
+        assert statuses == ONCE if is_orderly else statuses.count("active") <= 2
         watchers.sent.clear()
 
 

@@ -7,9 +7,10 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from tests.e2e.etcd.cluster import ETCD
+from tests.e2e.nats.gateways import NATS_SERVER
 from tests.programs import missing, skip_unless_ci
 from tests.tools.benchmarks import __main__ as bench
-from tests.tools.benchmarks import clusters, logs
+from tests.tools.benchmarks import clusters, fleet, logs
 
 pytestmark = pytest.mark.real_server
 
@@ -17,8 +18,10 @@ pytestmark = pytest.mark.real_server
 @pytest.mark.skipif(sys.platform != "linux", reason="the benchmarks read /proc")
 @pytest.mark.parametrize("row", bench.MEASURES)
 def test_benchmark_runs_at_a_tiny_size(row: int) -> None:
-    if bench.MEASURES[row].__module__ == clusters.__name__ and not ETCD:
+    if bench.MEASURES[row].__module__ in {clusters.__name__, fleet.__name__} and not ETCD:
         skip_unless_ci(missing("etcd"))
+    if bench.MEASURES[row] is fleet.measure and not NATS_SERVER:
+        skip_unless_ci(missing("NATS"))
     if bench.MEASURES[row] is clusters.measure_one and not clusters.PROMETHEUS:
         skip_unless_ci(missing("Prometheus"))
     if bench.MEASURES[row] is logs.measure and not logs.JQ:

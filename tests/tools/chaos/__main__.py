@@ -2,6 +2,7 @@
 
 A round is one fault of one cluster, and its repair. The clusters of a set-up have their rounds at the same time, under
 one or two faults of the webhook, the disks, the clocks, NATS or the gateways. Each set-up runs in its own namespaces.
+Several gateways have a NATS cluster of three. Their journals must show that no cluster was unwatched for over 10 s.
 """
 
 import argparse
@@ -23,7 +24,7 @@ from typing import Final
 
 from tests.e2e.etcd.cluster import ETCD
 from tests.e2e.nats.gateways import NATS_SERVER
-from tests.tools.chaos.plan import RECORDER_FAULTS, WAVES, plan_waves
+from tests.tools.chaos.plan import RECORDER_FAULTS, plan_waves
 from tests.tools.chaos.setup import ChaosSetup, RoundResult
 
 _NAMESPACES: Final = ("unshare", "--map-root-user", "--mount", "--net", "--pid", "--fork", "--kill-child")
@@ -33,8 +34,10 @@ def _parse() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.tools chaos", description=__doc__)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=200, help="is rounded up to whole set-ups")
-    parser.add_argument("--gateways", type=int, nargs="+", default=[1, 3], help="the set-ups have so many, in turn")
-    parser.add_argument("--clusters", type=int, default=4, help="per set-up")
+    parser.add_argument("--gateways", type=int, nargs="+", default=[4, 1], help="the set-ups have so many, in turn")
+    parser.add_argument("--clusters", type=int, default=10, help="per set-up")
+    parser.add_argument("--waves", type=int, default=10, help="how often the clusters of a set-up are broken")
+    parser.add_argument("--period", type=int, default=2, help="status_period_s; 1 needs twice the processor time")
     parser.add_argument("--jobs", type=int, default=2, help="how many set-ups run at once")
     parser.add_argument("--first", type=int, default=0, help="the number of the first set-up, to repeat one")
     parser.add_argument("--only", default="", help=f"one or two of these, with a comma: {', '.join(RECORDER_FAULTS)}")
@@ -50,14 +53,16 @@ def _parse() -> argparse.Namespace:
 async def _run_inside(options: argparse.Namespace) -> list[RoundResult]:
     turn, place = divmod(options.first, len(options.gateways))
     gateways = options.gateways[place]
-    waves = plan_waves(options.seed, turn, gateways, options.clusters, options.only)
-    return await ChaosSetup(options.inside, waves, gateways, forgets=options.forget).run()
+    turns = range(turn * options.waves, (turn + 1) * options.waves)
+    waves = plan_waves(options.seed, turns, gateways, options.clusters, options.only)
+    return await ChaosSetup(options.inside, waves, gateways, options.period, forgets=options.forget).run()
 
 
 def _run_setup(options: argparse.Namespace, number: int) -> list[RoundResult]:
     """Run one set-up, and print its rounds. Return none if it broke down."""
     folder = Path(tempfile.mkdtemp(prefix=f"helios-chaos-{options.seed}-{number}-"))
     command = [sys.executable, "-m", "tests.tools.chaos", *sys.argv[1:], f"--first={number}", f"--inside={folder}"]
+    print(f"set-up {number}: follow it in {folder / 'timeline'}", flush=True)
     done = subprocess.run([*_NAMESPACES, *command], capture_output=True, check=False)
     results: list[RoundResult] = [] if done.returncode else pickle.loads(done.stdout)  # noqa: S301 - our own child
     lines = [f"set-up {number} broke down: {done.stderr.decode()}"] if done.returncode else []
@@ -79,27 +84,32 @@ def _row(name: str, results: Sequence[RoundResult]) -> str:
     verdicts = [result.verdict for result in results]
     counts = (
         len(verdicts),
-        sum(bool(one.errors) for one in verdicts),
-        sum(one.notifications for one in verdicts),
-        sum(one.duplicates for one in verdicts),
-        sum(one.late_duplicates for one in verdicts),
+        sum(bool(verdict.errors) for verdict in verdicts),
+        sum(verdict.notifications for verdict in verdicts),
+        sum(verdict.duplicates for verdict in verdicts),
+        sum(verdict.late_duplicates for verdict in verdicts),
+        sum(verdict.other_ids for verdict in verdicts),
     )
-    text = f"{name:24}" + "".join(f"{count:11}" for count in counts)
-    for delays in ([one.alert_s for one in verdicts], [one.end_s for one in verdicts]):
+    text = f"{name:28}" + "".join(f"{count:11}" for count in counts)
+    text += f"{max((result.unwatched_s for result in results), default=math.nan):11.1f}"
+    for delays in ([verdict.alert_s for verdict in verdicts], [verdict.end_s for verdict in verdicts]):
         known = [delay for delay in delays if delay is not None] or [math.nan]
         text += f"{statistics.median(known):11.0f}{max(known):5.0f}"
     return text
 
 
 def _print_summary(results: Sequence[RoundResult]) -> None:
-    titles = "".join(f"{title:>11}" for title in ("rounds", "failed", "delivered", "duplicates", "after end"))
-    print(f"\n{'':24}{titles}   alert, s  max     end, s  max")
-    for kind in RECORDER_FAULTS:
-        if under := [result for result in results if any(fault.kind == kind for fault in result.recorder)]:
-            print(_row(kind, under))
+    titles = "".join(
+        f"{title:>11}"
+        for title in ("rounds", "failed", "delivered", "duplicates", "after end", "other ids", "unwatched")
+    )
+    print(f"\n{'':28}{titles}   alert, s  max     end, s  max")
+    for label in sorted({fault.label for result in results for fault in result.recorder}):
+        print(_row(label, [result for result in results if any(fault.label == label for fault in result.recorder)]))
     for count in sorted({result.gateways for result in results}):
         print(_row(f"gateways: {count}", [result for result in results if result.gateways == count]))
     print(_row("all", results))
+    print("Unwatched is the longest time in seconds without a recorded response, except while all gateways were down.")
     print("Delays are medians and maxima, from the fault and from the repair. They include the recorder's faults.")
     print(f"Heartbeats were forbidden for {sum(result.failing_s for result in results):.0f} s, summed over the rounds.")
 
@@ -113,7 +123,7 @@ def main() -> int:
         return 0
     if not (ETCD and NATS_SERVER and shutil.which("unshare") and shutil.which("ip")):
         sys.exit("This needs Linux with unshare and ip, and etcd and nats-server (`packaging/get-servers.sh`).")
-    began_s, per_setup = time.monotonic(), WAVES * options.clusters
+    began_s, per_setup = time.monotonic(), options.waves * options.clusters
     numbers = range(options.first, options.first + math.ceil(options.rounds / per_setup))
     with ThreadPoolExecutor(options.jobs) as pool:
         results = [result for some in pool.map(partial(_run_setup, options), numbers) for result in some]

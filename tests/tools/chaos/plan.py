@@ -7,15 +7,18 @@ from typing import Final
 
 from tests.tools.chaos.receiver import WEBHOOK_FAULTS
 
-WAVES: Final = 2
-"""How often the clusters of one set-up are broken. The second time, the gateways have a past."""
 CLUSTER_FAULTS: Final = (
     *("kill a follower", "freeze a follower", "kill the leader", "freeze the leader"),
     *("kill both followers", "freeze the leader and a follower"),
 )
 _GATEWAY_FAULTS: Final = ("gateway killed", "gateway stopped", "gateway frozen", "gateway restarted")
 _NATS_FAULTS: Final = ("nats killed", "nats frozen", "nats wiped", "nats down at a start")
-RECORDER_FAULTS: Final = (*WEBHOOK_FAULTS, *_GATEWAY_FAULTS, *_NATS_FAULTS, "disk full", "clock ahead", "clock back")
+MEMBERSHIP_CHANGES: Final = ("gateway added", "gateway replaced")
+"""A new gateway joins and later leaves for good; or one leaves for good, and later a new gateway joins."""
+RECORDER_FAULTS: Final = (
+    *(*WEBHOOK_FAULTS, *_GATEWAY_FAULTS, *MEMBERSHIP_CHANGES, *_NATS_FAULTS),
+    *("disk full", "clock ahead", "clock back"),
+)
 
 
 class Moment(IntEnum):
@@ -31,7 +34,7 @@ class Moment(IntEnum):
 class RecorderFault:
     """A fault that begins and ends some seconds after a moment.
 
-    target: the gateways that it hits, if it is theirs: "holder" (of a lease), "another" or "all"
+    target: the gateways that it hits: "holder" (of most leases), "another" or "all"; or "one" or "all" NATS servers
     """
 
     kind: str
@@ -41,10 +44,14 @@ class RecorderFault:
     end: Moment
     end_s: float
 
+    @property
+    def label(self) -> str:
+        """The kind, with the target if it has a choice."""
+        return self.kind if self.kind in (*WEBHOOK_FAULTS, *MEMBERSHIP_CHANGES) else f"{self.kind} ({self.target})"
+
     def __str__(self) -> str:
-        target = "" if self.kind in (*WEBHOOK_FAULTS, *_NATS_FAULTS) else f" ({self.target})"
         times = f"{self.begin.name}+{self.begin_s:.0f} to {self.end.name}+{self.end_s:.0f}"
-        return f"{self.kind}{target} {times.lower()}"
+        return f"{self.label} {times.lower()}"
 
 
 @dataclass(frozen=True)
@@ -65,15 +72,17 @@ class Wave:
     recorder: tuple[RecorderFault, ...]
 
 
-def plan_waves(seed: int, number: int, gateways: int, clusters: int, only: str = "") -> list[Wave]:
-    """Return the waves of a set-up. `only` names the faults of the recorder, separated by commas."""
+def plan_waves(seed: int, turns: range, gateways: int, clusters: int, only: str = "") -> list[Wave]:
+    """Return the waves with these numbers. `only` names the faults of the recorder, separated by commas."""
     # Each kind comes up in turn, with each number of gateways. The second fault is random.
-    kinds = random.Random(f"{seed} {gateways}").sample(RECORDER_FAULTS, len(RECORDER_FAULTS))
-    rng, waves = random.Random(f"{seed} {gateways} {number}"), []
-    for turn in range(number * WAVES, (number + 1) * WAVES):
+    possible = [kind for kind in RECORDER_FAULTS if gateways > 1 or kind not in MEMBERSHIP_CHANGES]
+    kinds = random.Random(f"{seed} {gateways}").sample(possible, len(possible))
+    rng, waves = random.Random(f"{seed} {gateways} {turns.start}"), []
+    for turn in turns:
         first = kinds[turn % len(kinds)]
         # What is hardest: a gateway that fails between an alert and its end, or while it retries.
-        others = [kind for kind in (*RECORDER_FAULTS, *_GATEWAY_FAULTS * 2) if not _parts(kind) & _parts(first)]
+        weighted = (*possible, *(kind for kind in possible * 2 if kind.startswith("gateway")))
+        others = [kind for kind in weighted if not _parts(kind) & _parts(first)]
         chosen = only.split(",") if only else [first, rng.choice(others)][: rng.choice((1, 2, 2, 2, 2))]
         plans = tuple(
             ClusterPlan(rng.choice(CLUSTER_FAULTS), rng.randrange(2), rng.uniform(0, 6), rng.uniform(0, 8))
@@ -84,11 +93,20 @@ def plan_waves(seed: int, number: int, gateways: int, clusters: int, only: str =
 
 
 def _parts(kind: str) -> set[str]:
+    if kind in MEMBERSHIP_CHANGES:
+        # Nobody can end the alerts that a gateway takes with it: those about its disk, and those sent without NATS.
+        return {"gateway", "disk", "nats"}
     return {"nats", "gateway"} if kind == "nats down at a start" else {kind.split(maxsplit=1)[0]}
 
 
+def _targets(kind: str) -> tuple[str, ...]:
+    if kind in _NATS_FAULTS:
+        return "one", "all"
+    return ("holder",) if kind in MEMBERSHIP_CHANGES else ("holder", "holder", "holder", "all", "all", "another")
+
+
 def _timed(kind: str, gateways: int, rng: random.Random) -> RecorderFault:
-    target = "all" if gateways == 1 else rng.choice(("holder", "holder", "holder", "all", "all", "another"))
+    target = "all" if gateways == 1 else rng.choice(_targets(kind))
     early = (Moment.CALM, Moment.CALM) if kind in WEBHOOK_FAULTS else (Moment.BROKEN, Moment.NOTICED, Moment.REPAIRED)
     begin = rng.choice((Moment.CALM, Moment.NOTICED, *early))
     end = max(begin, rng.choice((Moment.NOTICED, Moment.REPAIRED, Moment.REPAIRED)))

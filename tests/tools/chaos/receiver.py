@@ -71,6 +71,7 @@ class Verdict:
 
     alert_s, end_s:  from the fault until its first alert, and from the repair until its last end; None if missing
     late_duplicates: those of the duplicates that said "active" after the end
+    other_ids:       further alerts about the same fault, which a receiver cannot recognize as duplicates
     """
 
     alert_s: float | None
@@ -78,29 +79,30 @@ class Verdict:
     notifications: int
     duplicates: int
     late_duplicates: int
+    other_ids: int
     errors: list[str]
 
 
 def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
     """Compare a fault with all attempts for the alerts of its cluster that first appeared in its round."""
-    delivered = [one for one in arrivals if one.is_delivered]
-    alerts = [one for one in delivered if one.announces(fault)]
-    own = {one.id for one in alerts}
+    delivered = [arrival for arrival in arrivals if arrival.is_delivered]
+    alerts = [arrival for arrival in delivered if arrival.announces(fault)]
+    own = {arrival.id for arrival in alerts}
     errors = [] if alerts else [f"no alert names {' or '.join(fault.members)}"]
     stages: set[tuple[str, str, str, int]] = set()
     ends: dict[str, float] = {}
     late_duplicates = 0
-    for one in delivered:
-        if one.status == "resolved":
-            if one.id not in ends and not any(stage[0] == one.id for stage in stages):
-                errors.append(f"an end without its alert: {one.id}")
-            ends.setdefault(one.id, one.at_s)
-        elif one.id in ends and one.stage in stages:
+    for arrival in delivered:
+        if arrival.status == "resolved":
+            if arrival.id not in ends and not any(stage[0] == arrival.id for stage in stages):
+                errors.append(f"an end without its alert: {arrival.id}")
+            ends.setdefault(arrival.id, arrival.at_s)
+        elif arrival.id in ends and arrival.stage in stages:
             late_duplicates += 1
-        elif one.id in ends:
-            errors.append(f"active again after its end: {one.id}")
-        stages.add(one.stage)
-    errors += [f"no end: {key}" for key in sorted({one.id for one in arrivals} - ends.keys())]
+        elif arrival.id in ends:
+            errors.append(f"active again after its end: {arrival.id}")
+        stages.add(arrival.stage)
+    errors += [f"no end: {key}" for key in sorted({arrival.id for arrival in arrivals} - ends.keys())]
     own_ends = {key: at_s for key, at_s in ends.items() if key in own}
     errors += [f"resolved while the fault lasted: {key}" for key, at_s in own_ends.items() if at_s < fault.repaired_s]
     return Verdict(
@@ -109,6 +111,7 @@ def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
         len(delivered),
         len(delivered) - len(stages),
         late_duplicates,
+        max(0, len(own) - 1),
         errors,
     )
 
@@ -116,10 +119,10 @@ def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
 def failing_periods(arrivals: Sequence[Arrival]) -> Iterator[tuple[str, float, float]]:
     """Yield a sender and two times between which it knew that it could not deliver, and so owed no heartbeat."""
     attempts = defaultdict[tuple[str, str], list[Arrival]](list)
-    for one in arrivals:
-        attempts[one.sender, one.cluster].append(one)
-    for (sender, _cluster), ones in attempts.items():
-        for first, second in pairwise(ones):
+    for arrival in arrivals:
+        attempts[arrival.sender, arrival.cluster].append(arrival)
+    for (sender, _cluster), series in attempts.items():
+        for first, second in pairwise(series):
             # After an attempt that hangs, the sender learns of the failure only when it gives up.
             is_rejected = first.outcome not in {"accepted", "webhook hangs"}
             if is_rejected and first.stage == second.stage and first.at_s + _REACTION_S < second.at_s:

@@ -2,9 +2,12 @@
 
 import asyncio
 import contextlib
+import itertools
 import json
+import math
 import shutil
 import signal
+import sqlite3
 import subprocess
 import sys
 import time
@@ -15,15 +18,19 @@ from typing import Final
 
 import aiohttp
 
+from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from tests.e2e.etcd.cluster import Cluster, free_port
-from tests.e2e.nats.gateways import NatsServer, ServerProcess, create_accounts, find_holder
+from tests.e2e.nats.gateways import NatsServer, ServerProcess, create_accounts
+from tests.e2e.nats.shares import division_errors, open_metrics, read_share
 from tests.tools.chaos.plan import ClusterPlan, Moment, RecorderFault, Wave
 from tests.tools.chaos.receiver import WEBHOOK_FAULTS, ClusterFault, Receiver, Verdict, failing_periods, judge
+from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, MAX_UNWATCHED_S, Period, longest_unwatched_s, response_times
 
 OBSERVED_S: Final = 30.0
 """A fault deserves an alert if it has lasted this long since a gateway, NATS or a clock was last touched."""
 PATIENCE_S: Final = 210.0
 """How long to wait for anything. An end can take 90 s, its retry 45 s, and the next heartbeat another 60 s."""
+_NO_RESPONSE: Final = "no response"
 _QUIET_S: Final = 6.0
 _ETCD_OPTIONS: Final = ("--heartbeat-interval=200", "--election-timeout=2000", "--unsafe-no-fsync")
 """Many clusters share few cores and one disk."""
@@ -33,7 +40,8 @@ _ETCD_OPTIONS: Final = ("--heartbeat-interval=200", "--election-timeout=2000", "
 class RoundResult:
     """One fault of one cluster.
 
-    failing_s: how long senders provably could not deliver for this cluster, and were checked for heartbeats
+    failing_s:   how long senders provably could not deliver for this cluster, and were checked for heartbeats
+    unwatched_s: the longest time in which no gateway recorded a response of this cluster
     """
 
     gateways: int
@@ -41,6 +49,7 @@ class RoundResult:
     recorder: tuple[RecorderFault, ...]
     verdict: Verdict
     failing_s: float
+    unwatched_s: float
 
 
 class AlertingGateway(ServerProcess):
@@ -51,22 +60,26 @@ class AlertingGateway(ServerProcess):
         environment = {f"XDG_{kind}_HOME": str(home / kind.lower()) for kind in ("DATA", "CONFIG", "STATE")}
         super().__init__(name, folder, environment)
         self._receiver, self._forgets, self._runs = receiver, forgets, 0
+        self.full_since_s = math.inf
         self._settings, self.disk = home / "config" / "helios-desktop", home / "data"
         self._settings.mkdir(parents=True)
         self.disk.mkdir()
         subprocess.run(["mount", "-t", "tmpfs", "-o", "size=4g,mode=700", "disk", self.disk], check=True)
         (home / "clock").write_bytes(bytes(1))
 
-    def configure(self, clusters: Mapping[str, Cluster], nats: NatsServer | None, accounts: Path) -> None:
+    def configure(
+        self, clusters: Mapping[str, Cluster], nats: Sequence[NatsServer], accounts: Path, period_s: int
+    ) -> None:
         """Say what to observe."""
         profiles = ""
         for name, cluster in clusters.items():
             addresses = [f"etcd://127.0.0.1:{member.port}" for member in cluster.members.values()]
             profiles += f'[profiles.{name}]\nname = "{name}"\naddresses = {json.dumps(addresses)}\n'
         (self._settings / "profiles.toml").write_text(profiles, "utf-8")
-        shared = "" if nats is None else f'nats = "nats://127.0.0.1:{nats.port}"'
+        servers = ",".join(f"nats://127.0.0.1:{server.port}" for server in nats)
+        shared = f'nats = "{servers}"\nstatus_period_s = {period_s}'
         text = f"[server]\nport = {self.port}\n[cluster]\nsources = {json.dumps(list(clusters))}\n{shared}\n"
-        text += f'[accounts]\nfile = "{accounts}"\n'
+        text += f'[accounts]\nfile = "{accounts}"\n{open_metrics(self._folder)}'
         (self._folder / "gateway.toml").write_text(text, "utf-8")
 
     def _command(self) -> Sequence[str]:
@@ -97,6 +110,7 @@ class AlertingGateway(ServerProcess):
 
     def resize_disk(self, *, is_full: bool) -> None:
         """Shrink the disk to what is used, or give it its size back. Shrinking fails if a file grows meanwhile."""
+        self.full_since_s = min(self.full_since_s, time.monotonic()) if is_full else math.inf
         size = shutil.disk_usage(self.disk).used if is_full else "4g"
         command = ["mount", "--options-mode=ignore", "-o", f"remount,size={size}", str(self.disk)]
         subprocess.run(command, check=not is_full, capture_output=True)
@@ -110,7 +124,7 @@ class AlertingGateway(ServerProcess):
             ):
                 return "" if response.ok else await response.text()
         except (aiohttp.ClientError, OSError):
-            return "no response"
+            return _NO_RESPONSE
 
 
 async def _within_patience(holds: Callable[[], Awaitable[bool]]) -> bool:
@@ -118,8 +132,21 @@ async def _within_patience(holds: Callable[[], Awaitable[bool]]) -> bool:
     while not await holds():
         if time.monotonic() > deadline_s:
             return False
-        await asyncio.sleep(0.3)
+        await asyncio.sleep(0.5)
     return True
+
+
+def _nats_servers(folder: Path, count: int) -> list[NatsServer]:
+    """Return servers that form one cluster when they are started."""
+    servers, ports = [], [free_port() for _number in range(count)]
+    for number, port in enumerate(ports, 1):
+        (folder / f"nats{number}").mkdir()
+        servers.append(server := NatsServer(folder / f"nats{number}"))
+        server.name = f"nats{number}"
+        if routes := [f"nats://127.0.0.1:{other}" for other in ports if other != port]:
+            cluster = f'name: "chaos", listen: "127.0.0.1:{port}", routes: {json.dumps(routes)}'
+            server.configure(f'server_name: "{server.name}"\ncluster {{ {cluster} }}\n')
+    return servers
 
 
 class ChaosSetup:
@@ -128,19 +155,21 @@ class ChaosSetup:
     forgets: delete the notification logs before each start of a gateway, which must make rounds fail
     """
 
-    def __init__(self, folder: Path, waves: Sequence[Wave], gateways: int, *, forgets: bool) -> None:
+    def __init__(self, folder: Path, waves: Sequence[Wave], gateways: int, period_s: int, *, forgets: bool) -> None:
         self._folder, self._waves = folder, waves
+        self._size, self._period_s, self._forgets = gateways, period_s, forgets
         parts = {fault.kind.split()[0] for wave in waves for fault in wave.recorder}
         self._receiver = Receiver(free_port(), free_port())
-        self._nats = NatsServer(folder) if gateways > 1 or "nats" in parts else None
+        self._nats = _nats_servers(folder, 3 if gateways > 1 else int("nats" in parts))
+        self._nats_in_turn = itertools.cycle(self._nats)
         self._clusters = {
             f"c{number}": Cluster(folder / f"c{number}", options=_ETCD_OPTIONS)
             for number in range(1, len(waves[0].clusters) + 1)
         }
-        self._gateways = [
-            AlertingGateway(f"gateway{number}", folder, self._receiver, forgets=forgets)
-            for number in range(1, gateways + 1)
-        ]
+        self._gateways: list[AlertingGateway] = []
+        self._departed: list[AlertingGateway] = []
+        self._excused: list[Period] = []
+        """When no journal can have responses."""
         self._touched_s = 0.0
         self._timeline: list[tuple[float, str]] = []
 
@@ -149,42 +178,65 @@ class ChaosSetup:
         try:
             await self._start()
             played = [(wave, time.monotonic(), *await self._play(wave)) for wave in self._waves]
+            over_s = time.monotonic()
         finally:
             self._write_timeline()
-            for gateway in self._gateways:
-                gateway.kill()
-                shutil.copytree(gateway.disk, gateway.disk.with_name("last-data"))  # it vanishes with the namespace
-            if self._nats is not None:
-                self._nats.kill()
+            for process in (*self._gateways, *self._nats):
+                process.kill()
             await asyncio.gather(*(cluster.close() for cluster in self._clusters.values()))
-        ends_s = [*(began_s for _wave, began_s, _faults, _errors in played[1:]), float("inf")]
+            for gateway in (*self._gateways, *self._departed):
+                shutil.copytree(gateway.disk, gateway.disk.with_name("last-data"))  # it vanishes with the namespace
+        ends_s = [*(began_s for _wave, began_s, _faults, _errors in played[1:]), over_s]
+        responses_s = {name: self._responses_s(name) for name in self._clusters}
         return [
-            self._result(wave, fault, began_s, end_s, errors)
+            self._result(wave, fault, (began_s, end_s), errors, responses_s[fault.cluster])
             for (wave, began_s, faults, errors), end_s in zip(played, ends_s, strict=True)
             for fault in faults
         ]
 
+    def _responses_s(self, cluster: str) -> list[float]:
+        times_s: list[float] = []
+        for journal in self._folder.glob(f"gateway*/last-data/**/profile-{cluster}[.-]*journal"):
+            try:
+                times_s.extend(response_times(journal, time.time(), time.monotonic()))
+            except (DamagedError, SchemaError, sqlite3.Error, OSError) as error:  # killed while it was created
+                self._note(f"{journal} is no evidence: {error}")
+        return times_s
+
+    def _join(self) -> AlertingGateway:
+        name = f"gateway{len(self._gateways) + len(self._departed) + 1}"
+        gateway = AlertingGateway(name, self._folder, self._receiver, forgets=self._forgets)
+        gateway.configure(self._clusters, self._nats, self._folder / "accounts.sqlite", self._period_s)
+        gateway.start()
+        self._gateways.append(gateway)
+        self._note(f"{name} joins")
+        return gateway
+
+    async def _leave(self, gateway: AlertingGateway) -> None:
+        await _end([gateway], signal.SIGTERM)
+        self._gateways.remove(gateway)
+        self._departed.append(gateway)
+        self._note(f"{gateway.name} has left")
+
     async def _start(self) -> None:
         await self._receiver.start()
-        if self._nats is not None:
-            self._nats.start()
+        for server in self._nats:
+            server.start()
         for name in self._clusters:
             (self._folder / name).mkdir()
         async with asyncio.timeout(PATIENCE_S):
             await asyncio.gather(*(cluster.start(has_proxies=False) for cluster in self._clusters.values()))
         create_accounts(self._folder / "accounts.sqlite")
-        for gateway in self._gateways:
-            gateway.configure(self._clusters, self._nats, self._folder / "accounts.sqlite")
-            gateway.start()
+        for _number in range(self._size):
+            self._join()
         if errors := await self._settle():
             raise TimeoutError("\n".join(["The set-up did not become calm. Is the machine overloaded?", *errors]))
 
     async def _play(self, wave: Wave) -> tuple[list[ClusterFault], list[str]]:
         """Return the faults of the clusters, and what was wrong with the gateways afterwards."""
         moments = {moment: asyncio.Event() for moment in Moment}
-        holder = self._gateways[0]
-        if self._nats is not None:
-            holder = await asyncio.wait_for(find_holder(self._nats, self._gateways), PATIENCE_S)
+        shares = {gateway: await read_share(gateway.port) for gateway in self._gateways}
+        holder = max(shares, key=lambda gateway: len(share.alerting) if (share := shares[gateway]) else 0)
         async with asyncio.TaskGroup() as group:
             for disturbance in wave.recorder:
                 group.create_task(self._disturb(disturbance, holder, moments))
@@ -195,7 +247,8 @@ class ChaosSetup:
             moments[Moment.NOTICED].set()
             await asyncio.gather(*map(self._repair, faults, wave.clusters))
             moments[Moment.REPAIRED].set()
-        return faults, await self._settle(faults)
+        # A heartbeat takes a minute, so only the last wave waits for it.
+        return faults, await self._settle(faults, needs_heartbeats=wave is self._waves[-1])
 
     async def _break(self, name: str, plan: ClusterPlan) -> ClusterFault:
         await asyncio.sleep(plan.begin_s)
@@ -218,9 +271,11 @@ class ChaosSetup:
             # A broken webhook does not see all attempts. The alerts must still arrive, long after the repair.
             if self._receiver.fault and time.monotonic() > max(broken_s, self._touched_s) + OBSERVED_S:
                 return True
-            earlier = {one.id for one in self._receiver.arrivals if one.at_s < min(f.began_s for f in faults)}
-            new = [one for one in self._receiver.arrivals if one.id not in earlier]
-            return all(any(one.announces(fault) for one in new) for fault in faults)
+            earlier = {
+                arrival.id for arrival in self._receiver.arrivals if arrival.at_s < min(f.began_s for f in faults)
+            }
+            new = [arrival for arrival in self._receiver.arrivals if arrival.id not in earlier]
+            return all(any(arrival.announces(fault) for arrival in new) for fault in faults)
 
         await _within_patience(is_noticed)
 
@@ -230,24 +285,36 @@ class ChaosSetup:
         self._note(f"{fault.cluster}: repair")
         await asyncio.wait_for(self._clusters[fault.cluster].repair(), PATIENCE_S)
 
-    async def _settle(self, faults: Sequence[ClusterFault] = ()) -> list[str]:
-        """Wait until all alerts have arrived and ended, and all gateways are ready. Return why they are not."""
+    async def _settle(self, faults: Sequence[ClusterFault] = (), *, needs_heartbeats: bool = False) -> list[str]:
+        """Wait until all alerts have arrived and ended, and the gateways are ready and divided. Return why not."""
         busy_s = time.monotonic()
 
         async def problems() -> list[str]:
             beating = {sender for sender, _at_s in self._receiver.heartbeats}
-            found = [f"{one.name} is not ready: {why}" for one in self._gateways if (why := await one.readiness())]
-            return found + [f"no heartbeat from {one.sender}" for one in self._gateways if one.sender not in beating]
+            gateways = self._gateways
+            found = [
+                f"{gateway.name} is not ready: {why}" for gateway in gateways if (why := await gateway.readiness())
+            ]
+            if needs_heartbeats:
+                found += [
+                    f"no heartbeat from {gateway.sender}" for gateway in gateways if gateway.sender not in beating
+                ]
+            return found or division_errors(self._clusters, [await read_share(gateway.port) for gateway in gateways])
 
         async def is_settled() -> bool:
             nonlocal busy_s
             arrivals = self._receiver.arrivals
-            delivered = [one for one in arrivals if one.is_delivered]
-            is_open = {one.id for one in arrivals} - {one.id for one in delivered if one.status == "resolved"}
-            is_missing = not all(any(one.announces(fault) for one in delivered) for fault in faults)
-            if is_open or is_missing or await problems():
+            delivered = [arrival for arrival in arrivals if arrival.is_delivered]
+            is_open = {arrival.id for arrival in arrivals} - {
+                arrival.id for arrival in delivered if arrival.status == "resolved"
+            }
+            is_missing = not all(any(arrival.announces(fault) for arrival in delivered) for fault in faults)
+            if is_open or is_missing:
                 busy_s = time.monotonic()
-            return time.monotonic() > max([busy_s, *(one.at_s for one in arrivals)]) + _QUIET_S
+            return (
+                time.monotonic() > max([busy_s, *(arrival.at_s for arrival in arrivals)]) + _QUIET_S
+                and not await problems()
+            )
 
         errors = [] if await _within_patience(is_settled) else await problems()
         self._note("calm")
@@ -257,12 +324,12 @@ class ChaosSetup:
         self, fault: RecorderFault, holder: AlertingGateway, moments: Mapping[Moment, asyncio.Event]
     ) -> None:
         others = [gateway for gateway in self._gateways if gateway is not holder]
-        targets = {"holder": [holder], "another": others[:1], "all": self._gateways}[fault.target]
+        targets = {"holder": [holder], "another": others[:1], "one": [], "all": [holder, *others]}[fault.target]
         await moments[fault.begin].wait()
         await asyncio.sleep(fault.begin_s)
         self._note(f"begin of {fault}: {', '.join(gateway.name for gateway in targets)}")
         is_touching = fault.kind not in WEBHOOK_FAULTS
-        async with self._broken(fault.kind, targets):
+        async with self._broken(fault, targets):
             if is_touching:
                 self._touched_s = time.monotonic()
             await moments[fault.end].wait()
@@ -272,7 +339,8 @@ class ChaosSetup:
         self._note(f"end of {fault.kind}")
 
     @contextlib.asynccontextmanager
-    async def _broken(self, kind: str, gateways: Sequence[AlertingGateway]) -> AsyncIterator[None]:
+    async def _broken(self, fault: RecorderFault, gateways: Sequence[AlertingGateway]) -> AsyncIterator[None]:
+        kind = fault.kind
         match kind.split(maxsplit=1)[0]:
             case "webhook":
                 await self._receiver.set_fault(kind)
@@ -286,28 +354,56 @@ class ChaosSetup:
                     gateway.resize_disk(is_full=False)
             case "clock":
                 for gateway in gateways:
-                    gateway.set_clock(5 if kind == "clock ahead" else -5)
+                    gateway.set_clock(CLOCK_ERROR_HOURS if kind == "clock ahead" else -CLOCK_ERROR_HOURS)
                 yield
                 for gateway in gateways:
                     gateway.set_clock(0)
             case "nats":
-                assert self._nats is not None
-                async with _out_of_service([self._nats], kind):
-                    if kind == "nats wiped":
-                        shutil.rmtree(self._folder / "nats" / "data")
-                    elif kind == "nats down at a start":
-                        for gateway in self._gateways:
-                            gateway.kill()
-                            gateway.start()
+                async with self._broken_nats(kind, self._nats if fault.target == "all" else [next(self._nats_in_turn)]):
                     yield
             case _:
-                async with _out_of_service(gateways, kind):
+                async with self._broken_gateways(kind, gateways):
                     yield
 
-    def _result(self, wave: Wave, fault: ClusterFault, began_s: float, end_s: float, errors: list[str]) -> RoundResult:
-        everything = [one for one in self._receiver.arrivals if one.cluster == fault.cluster]
-        first_s = {one.id: one.at_s for one in reversed(everything)}
-        arrivals = [one for one in everything if began_s <= first_s[one.id] < end_s]
+    @contextlib.asynccontextmanager
+    async def _broken_nats(self, kind: str, servers: Sequence[NatsServer]) -> AsyncIterator[None]:
+        self._note(f"{kind}: {', '.join(server.name for server in servers)}")
+        async with _out_of_service(servers, kind):
+            if kind == "nats wiped":
+                for server in servers:
+                    server.wipe()
+            elif kind == "nats down at a start":
+                async with self._broken_gateways("gateway restarted", self._gateways):
+                    pass
+            yield
+
+    @contextlib.asynccontextmanager
+    async def _broken_gateways(self, kind: str, gateways: Sequence[AlertingGateway]) -> AsyncIterator[None]:
+        if kind == "gateway added":
+            added = self._join()
+            await _wait_until_listening([added])
+            yield
+            await self._leave(added)
+        elif kind == "gateway replaced":
+            await self._leave(gateways[0])
+            yield
+            self._join()
+        else:
+            # A gateway that ends while its disk is full loses the evidence that it has watched.
+            began_s = min(time.monotonic(), max(gateway.full_since_s for gateway in gateways))
+            async with _out_of_service(gateways, kind):
+                yield
+            if len(gateways) == len(self._gateways):
+                await _wait_until_listening(gateways)
+                self._excused.append((began_s, time.monotonic()))
+
+    def _result(
+        self, wave: Wave, fault: ClusterFault, period: Period, errors: list[str], responses_s: Sequence[float]
+    ) -> RoundResult:
+        began_s, end_s = period
+        everything = [arrival for arrival in self._receiver.arrivals if arrival.cluster == fault.cluster]
+        first_s = {arrival.id: arrival.at_s for arrival in reversed(everything)}
+        arrivals = [arrival for arrival in everything if began_s <= first_s[arrival.id] < end_s]
         verdict = judge(fault, arrivals)
         periods = list(failing_periods(arrivals))
         verdict.errors.extend(errors)
@@ -317,7 +413,10 @@ class ChaosSetup:
             if any(sender == failing and from_s < at_s < to_s for failing, from_s, to_s in periods)
         )
         failing_s = sum(to_s - from_s for _sender, from_s, to_s in periods)
-        return RoundResult(len(self._gateways), f"{fault.cluster}: {fault.kind}", wave.recorder, verdict, failing_s)
+        unwatched_s = longest_unwatched_s(responses_s, period, self._excused)
+        if unwatched_s > MAX_UNWATCHED_S:
+            verdict.errors.append(f"unwatched for {unwatched_s:.1f} s")
+        return RoundResult(self._size, f"{fault.cluster}: {fault.kind}", wave.recorder, verdict, failing_s, unwatched_s)
 
     def _note(self, text: str) -> None:
         self._timeline.append((time.monotonic(), text))
@@ -325,7 +424,10 @@ class ChaosSetup:
 
     def _write_timeline(self) -> None:
         """Write all faults and arrivals so far, in order."""
-        arrivals = [(one.at_s, " ".join(map(str, list(asdict(one).values())[1:]))) for one in self._receiver.arrivals]
+        arrivals = [
+            (arrival.at_s, " ".join(map(str, list(asdict(arrival).values())[1:])))
+            for arrival in self._receiver.arrivals
+        ]
         heartbeats = [(at_s, f"{sender} heartbeat") for sender, at_s in self._receiver.heartbeats]
         offset_s = time.time() - time.monotonic()
         with (self._folder / "timeline").open("w", encoding="utf-8") as file:
@@ -340,20 +442,34 @@ async def _keep_full(gateways: Sequence[AlertingGateway]) -> None:
         await asyncio.sleep(0.5)
 
 
-@contextlib.asynccontextmanager
-async def _out_of_service(processes: Sequence[ServerProcess], kind: str) -> AsyncIterator[None]:
-    is_frozen = kind.endswith("frozen")
-    for process in processes:
-        process.send(signal.SIGSTOP if is_frozen else signal.SIGTERM if kind.endswith("stopped") else signal.SIGKILL)
+async def _wait_until_listening(gateways: Sequence[AlertingGateway]) -> None:
+    async def is_any_listening() -> bool:
+        return {await gateway.readiness() for gateway in gateways} != {_NO_RESPONSE}
 
+    if not await _within_patience(is_any_listening):
+        raise TimeoutError(f"{gateways[0].name} does not start")
+
+
+async def _end(processes: Sequence[ServerProcess], number: signal.Signals) -> None:
     async def have_exited() -> bool:
         return not any(process.is_running for process in processes)
 
-    if not (is_frozen or await _within_patience(have_exited)):
-        raise TimeoutError(f"{kind}: it does not exit")
-    yield
     for process in processes:
-        if is_frozen:
+        process.send(number)
+    if not await _within_patience(have_exited):
+        raise TimeoutError(f"a process does not exit after {number.name}")
+
+
+@contextlib.asynccontextmanager
+async def _out_of_service(processes: Sequence[ServerProcess], kind: str) -> AsyncIterator[None]:
+    if kind.endswith("frozen"):
+        for process in processes:
+            process.send(signal.SIGSTOP)
+        yield
+        for process in processes:
             process.send(signal.SIGCONT)
-        else:
+    else:
+        await _end(processes, signal.SIGTERM if kind.endswith("stopped") else signal.SIGKILL)
+        yield
+        for process in processes:
             process.start()

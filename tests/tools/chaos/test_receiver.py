@@ -1,5 +1,7 @@
 """The receiver of `tests.tools chaos` finds each way in which a delivery can be wrong."""
 
+from dataclasses import replace
+
 import pytest
 
 from tests.tools.chaos.receiver import Arrival, ClusterFault, failing_periods, judge
@@ -31,6 +33,11 @@ ALERT, END = arrival(15, "active"), arrival(40, "resolved")
 )
 def test_errors(arrivals: list[Arrival], errors: list[str]) -> None:
     assert judge(FAULT, arrivals).errors == errors
+
+
+def test_duplicates_are_counted_also_under_another_id() -> None:
+    verdict = judge(FAULT, [ALERT, ALERT, replace(ALERT, id="other"), END])
+    assert (verdict.duplicates, verdict.other_ids, verdict.errors) == (1, 1, ["no end: other"])
 
 
 def test_no_heartbeat_is_due_between_a_rejection_and_its_retry() -> None:

@@ -1,0 +1,55 @@
+"""Reads from their metrics how recorders have divided the clusters."""
+
+from collections import Counter
+from collections.abc import Collection, Sequence
+from pathlib import Path
+from typing import Final, NamedTuple
+
+import aiohttp
+from prometheus_client.parser import text_string_to_metric_families
+
+_TOKEN: Final = "0123456789abcdef" * 2
+
+
+class Share(NamedTuple):
+    """The clusters that a recorder says it watches, and those whose lease it holds."""
+
+    watched: Collection[str]
+    alerting: Collection[str]
+
+
+def open_metrics(folder: Path) -> str:
+    """Write the token of `read_share` into a folder, and return the section of the configuration that names it."""
+    path = folder / "metrics-token"
+    path.write_text(_TOKEN, "utf-8")
+    path.chmod(0o600)
+    return f'[access]\nmetrics_token_file = "{path}"\n'
+
+
+async def read_share(port: int) -> Share | None:
+    """Return the share of the recorder at a port; None if it does not respond."""
+    url, headers = f"http://127.0.0.1:{port}/metrics", {"Authorization": f"Bearer {_TOKEN}"}
+    try:
+        async with aiohttp.request("GET", url, headers=headers, raise_for_status=True) as response:
+            lines = (await response.text()).splitlines()
+    except (aiohttp.ClientError, OSError):
+        return None
+
+    def clusters(metric: str) -> set[str]:
+        families = text_string_to_metric_families("\n".join(line for line in lines if line.startswith(metric + "{")))
+        return {sample.labels["cluster"] for family in families for sample in family.samples if sample.value}
+
+    return Share(clusters("helios_cluster_watched"), clusters("helios_cluster_alerting"))
+
+
+def division_errors(clusters: Collection[str], shares: Sequence[Share | None]) -> list[str]:
+    """Return what is wrong, unless each cluster has one lease holder, and two watchers if there are that many."""
+    if None in shares:
+        return ["a recorder does not serve its metrics"]
+    watchers = Counter(cluster for share in shares if share for cluster in share.watched)
+    holders = Counter(cluster for share in shares if share for cluster in share.alerting)
+    return [
+        f"{cluster} has {watchers[cluster]} watchers and {holders[cluster]} lease holders"
+        for cluster in clusters
+        if (watchers[cluster], holders[cluster]) != (min(2, len(shares)), 1)
+    ]

@@ -1,0 +1,37 @@
+"""Measures how long no recorder watched a cluster, by the responses of its members in all journals."""
+
+import math
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import pairwise
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.observation import Kind
+from helios_desktop.core.model.timestamps import NS
+
+MAX_UNWATCHED_S: Final = 10.0
+CLOCK_ERROR_HOURS: Final = 5
+"""A wrong clock is off by this much. A set-up must take less than half of it, so that the error can be removed."""
+Period = tuple[float, float]
+
+
+def response_times(journal: Path, wall_s: float, monotonic_s: float) -> Iterator[float]:
+    """Yield when members responded, in monotonic seconds. The arguments are the present time by both right clocks."""
+    with JournalReader(journal) as reader:
+        for _number, observation in reader.observations():
+            if observation.kind is Kind.REST:
+                yield monotonic_s + math.remainder(observation.received_ns / NS - wall_s, CLOCK_ERROR_HOURS * 3_600)
+
+
+def longest_unwatched_s(times_s: Iterable[float], period: Period, excused: Sequence[Period]) -> float:
+    """Return the longest pause between responses that reaches into `period`, without its excused parts."""
+    times = sorted(times_s)
+    bounded = [min([period[0], *times]), *times, max([period[1], *times])]
+    pauses = (pause for pause in pairwise(bounded) if pause[1] > period[0] and pause[0] < period[1])
+    return max(_unexcused_s(pause, excused) for pause in pauses)
+
+
+def _unexcused_s(pause: Period, excused: Sequence[Period]) -> float:
+    edges = sorted({*pause, *(at_s for period in excused for at_s in period if pause[0] < at_s < pause[1])})
+    return sum(end - begin for begin, end in pairwise(edges) if not any(low <= begin < high for low, high in excused))
