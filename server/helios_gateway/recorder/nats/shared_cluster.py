@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from helios_desktop.core.alerts.notifier import OWN_KINDS, Notifier
+from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -151,10 +151,12 @@ class SharedCluster(ObservedCluster):
 
     def _can_hand_over(self) -> bool:
         """Return whether the successors can send all notifications that are left."""
-        if self._alerting is None or any(self._alerting.notifier.due_counts.values()):
+        if self._alerting is None or not self.shared_alerts.is_stored:
             return False
-        has_own = any(alert.kind in OWN_KINDS and alert.until_ns is None for alert in self._alerting.all)
-        return self.shared_alerts.is_stored and not has_own
+        notifier = self._alerting.notifier
+        shared = {entry.key for entry in notifier.shared_log.values() if entry.resolved is None}
+        active = {alert.key for alert in self._alerting.all if alert.until_ns is None}
+        return all(not due and active <= shared for due in notifier.due_counts.values())
 
     async def _flush_recording(self) -> None:
         if self._monitor is not None:
