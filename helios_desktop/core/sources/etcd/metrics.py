@@ -4,8 +4,9 @@ A recording contains what is new since the last response: 1 kB instead of 200 kB
 """
 
 import re
-from collections.abc import Mapping
-from itertools import islice, pairwise
+from collections.abc import Iterable, Mapping
+from itertools import groupby, islice, pairwise
+from os.path import commonprefix
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta, Struct
@@ -100,10 +101,22 @@ _NAMES: Final = (
     _ROUND_TRIP_SECONDS,
 )
 _LIMIT: Final = r"[0-9]{1,9}(?:\.[0-9]{1,20})?"
-_NAME: Final = (
-    rf'(?:{"|".join(_NAMES)})(?:\{{(?:From|To)="[0-9a-f]{{1,16}}"\}})?'
-    rf"|{'|'.join(map(re.escape, FIELDS))}"
-    rf'|(?:{"|".join(histogram.family for histogram in _HISTOGRAMS)})_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}'
+
+
+def _any_of(names: Iterable[tuple[str, str]]) -> str:
+    """Return a pattern for names, each with a pattern for its labels, in which a shared beginning is compared once."""
+    first, *others = ordered = sorted(names)
+    if not others:
+        return re.escape(first[0]) + first[1]
+    shared = commonprefix([name for name, _labels in ordered])
+    groups = groupby(((name[len(shared) :], labels) for name, labels in ordered), key=lambda rest: rest[0][:1])
+    return f"{re.escape(shared)}(?:{'|'.join(_any_of(group) for _letter, group in groups)})"
+
+
+_NAME: Final = _any_of(
+    [(name, r'(?:\{(?:From|To)="[0-9a-f]{1,16}"\})?') for name in _NAMES]
+    + [(name, "") for name in FIELDS]
+    + [(histogram.family, rf'_bucket\{{le="(?:{_LIMIT}|\+Inf)"\}}') for histogram in _HISTOGRAMS]
 )
 _USED_LINE: Final = re.compile(rf"\n({_NAME}) (\S{{1,100}})(?=\n)")
 MAX_LINES: Final = 100_000
@@ -139,7 +152,8 @@ class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
 
     def by_member(self, name: str) -> dict[str, int]:
         """Return the values of a metric by the hexadecimal id in its label."""
-        return {key.split('"')[1]: round(value) for key, value in self.values.items() if key.startswith(name + "{")}
+        prefix = name + "{"
+        return {key.split('"')[1]: round(value) for key, value in self.values.items() if prefix in key}
 
 
 def read_metrics(text: str, member_id: str = "") -> Metrics:
@@ -198,7 +212,7 @@ def disk_writes(scrape: Scrape) -> tuple[DiskWrites, ...]:
     writes = []
     for name, family, recommended_ms, slow_ms in _HISTOGRAMS:
         prefix = f'{family}_bucket{{le="'
-        buckets = {float(key[len(prefix) : -2]): scrape.count(key) for key in scrape.values if key.startswith(prefix)}
+        buckets = {float(key[len(prefix) : -2]): scrape.count(key) for key in scrape.values if prefix in key}
         if buckets and min(buckets) != float("inf"):
             buckets[min(buckets) / 2] = 0  # empty buckets are left out, and each limit is twice the one before
         elif buckets:

@@ -323,8 +323,8 @@ class EtcdSession:
                 return None, self._ms_since(since_ns)
             raise CallError(connect_failure or await self._probe(link) or error.failure) from None
         finally:
-            reading.cancel()  # if this task was cancelled itself
-            await asyncio.gather(reading, return_exceptions=True)
+            if reading.cancel():  # if this task was cancelled itself
+                await asyncio.gather(reading, return_exceptions=True)
 
     @property
     def _do_metrics_respond(self) -> bool:

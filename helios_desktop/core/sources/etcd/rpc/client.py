@@ -139,7 +139,8 @@ class EtcdClient:
         opening = self._opening
         if opening is None:
             opening = self._opening = asyncio.create_task(self._open(), name="connect to etcd")
-        await asyncio.wait({opening})
+        if not opening.done():
+            await asyncio.wait({opening})
         if opening.cancelled():
             raise TimeoutError  # that of another call
         if opening.exception() and self._opening is opening:
