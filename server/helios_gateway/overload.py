@@ -1,31 +1,52 @@
-"""Notices that the gateway cannot keep up: its one event loop is late."""
+"""Throttles the monitors while the gateway's one event loop is late, and releases them when it has room."""
 
 import asyncio
 import logging
-from collections import deque
-from statistics import median
+import math
+from statistics import mean, median_low
 from typing import Final
 
-_PERIOD_S: Final = 0.25
+from helios_desktop.core.model.observation import MAX_SLOWDOWN
+from helios_desktop.core.sources.pace import CALM_LEVELS, MAX_LEVEL, Throttle
+
+_PERIOD_S: Final = 0.13
+"""No divisor of a second, so that the samples do not always meet the same polls."""
 _SAMPLES: Final = 20
-"""Most of these must be late, so a single pause does not count."""
+"""For one decision. Most of these must be late, so a single pause does not count."""
 _LATE_S: Final = 0.05
 """A response waits for the loop several times, so it is then late enough for its member to seem slow."""
-OVERLOADED: Final = (
-    "The recorder cannot keep up, so it detects faults late, and members may seem slow. "
-    "Give it a core of its own, or split the clusters among several recorders. If"
-    " it polls every second, set status_period_s = 2 in [cluster]."
+_VERY_LATE_S: Final = 0.5
+_STEP: Final = 0.25
+"""Changes the number of polls by about a sixth."""
+_STEP_DOWN_S: Final = 5.0
+_FIRST_HOLD_S: Final = 10.0
+_MAX_HOLD_S: Final = 640.0
+_RELAPSE_S: Final = 60.0
+"""If the loop is late this soon after a step down, the next attempt waits four times as long."""
+_ADVICE: Final = "Give it a core of its own, or divide the clusters among more recorders."
+SLOWED: Final = (
+    f"The recorder is overloaded, so it polls calm etcd clusters less often, down to every {MAX_SLOWDOWN} s, "
+    f"and detects faults later. {_ADVICE}"
 )
+OVERLOADED: Final = f"The recorder cannot keep up even with fewer polls, so it can miss faults. {_ADVICE}"
+CAUGHT_UP: Final = "The recorder has caught up, and polls at its usual pace."
 
 _log = logging.getLogger(__name__)
 
 
 class Overload:
-    """Measures how late the event loop is, while `run` runs."""
+    """Sets the level of `throttle` by how late the event loop is, while `run` runs.
+
+    problem: `SLOWED`, `OVERLOADED`, or "" if there is none
+    """
 
     def __init__(self) -> None:
-        self.is_present = False
-        self._delays_s = deque([0.0] * _SAMPLES, _SAMPLES)
+        self.throttle = Throttle()
+        self.problem = ""
+        self._delays_s: list[float] = []
+        self._now_s = self._held_until_s = 0.0
+        self._lowered_s = -math.inf
+        self._hold_s = _FIRST_HOLD_S
 
     async def run(self) -> None:
         """Measure until cancelled."""
@@ -33,14 +54,38 @@ class Overload:
         while True:
             due_s = loop.time() + _PERIOD_S
             await asyncio.sleep(_PERIOD_S)
-            self.add(loop.time() - due_s)
+            self.add(max(0.0, loop.time() - due_s))
 
     def add(self, delay_s: float) -> None:
-        """Count that a timer was this late, and log if the overload begins or ends."""
+        """Count that the next timer was this late, and log if the problem changes."""
+        self._now_s += _PERIOD_S + delay_s
         # A loop that is very late takes few samples, so each counts for the periods that it has missed.
-        self._delays_s.extend([delay_s] * min(1 + int(delay_s / _PERIOD_S), _SAMPLES // 4))
-        # It ends at a lower limit, so that it does not flicker.
-        is_present = median(self._delays_s) > (_LATE_S / 2 if self.is_present else _LATE_S)
-        if is_present != self.is_present:
-            _log.warning(OVERLOADED if is_present else "The recorder has caught up.")
-        self.is_present = is_present
+        self._delays_s += [delay_s] * min(1 + int(delay_s / _PERIOD_S), _SAMPLES // 4)
+        if len(self._delays_s) < _SAMPLES:
+            return
+        delays_s, self._delays_s, before = self._delays_s, [], self.problem
+        if (usual_s := median_low(delays_s)) > _LATE_S:
+            self._raise_level(1 if usual_s > _VERY_LATE_S else _STEP)
+        elif mean(delays_s) < _LATE_S / 2:
+            self._lower_level()
+        if self.problem != before:
+            _log.warning(self.problem or CAUGHT_UP)
+
+    def _raise_level(self, step: float) -> None:
+        if self._now_s - self._lowered_s < _RELAPSE_S:
+            self._hold_s = min(4 * self._hold_s, _MAX_HOLD_S)
+        elif not self.problem:
+            self._hold_s = _FIRST_HOLD_S
+        self._lowered_s, self._held_until_s = -math.inf, self._now_s + self._hold_s
+        self.problem = OVERLOADED if self.throttle.level == MAX_LEVEL else SLOWED
+        self.throttle.level = min(self.throttle.level + step, MAX_LEVEL)
+
+    def _lower_level(self) -> None:
+        level = self.throttle.level
+        if level and self._now_s >= self._held_until_s:
+            self.throttle.level -= _STEP
+            self._lowered_s = self._now_s
+            # Clusters in trouble are usually few, and get their pace back quickly.
+            self._held_until_s = self._now_s + (0 if level > CALM_LEVELS else _STEP_DOWN_S)
+        # The last step is an attempt, too. So the problem ends only when that has worked.
+        self.problem = SLOWED if level or self._now_s - self._lowered_s < _FIRST_HOLD_S else ""

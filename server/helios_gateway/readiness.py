@@ -28,11 +28,13 @@ class ClusterReadiness:
 
     checks: why each check fails, as sentences without secrets; "" if it passes. One that does not apply is left out
     due:    per channel that is set, how many notifications it has not accepted yet
+    slowdown: its members are polled this many times less often than usual
     health, incidents: the view and the open incidents, which can be old while the cluster is not observed
     """
 
     checks: Mapping[Check, str]
     due: Mapping[str, int]
+    slowdown: int = field(default=1, kw_only=True)
     health: ClusterHealth = field(default_factory=ClusterHealth)
     incidents: tuple[Incident, ...] = ()
 

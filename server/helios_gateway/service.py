@@ -28,11 +28,11 @@ from helios_gateway.config.checks import ANY_ADDRESS, check_config, check_exposu
 from helios_gateway.config.reading import ConfigError, LoadedConfig, changed_keys, with_value
 from helios_gateway.config.schema import Config, ServerSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
+from helios_gateway.overload import Overload
 from helios_gateway.recorder.heartbeat import send_heartbeats
 from helios_gateway.recorder.isolation import isolate_blocking_calls
 from helios_gateway.recorder.observed_cluster import (
     SourceError,
-    describe_pace,
     heartbeat_url,
     open_clusters,
     reload_alert_settings,
@@ -284,9 +284,11 @@ async def _serve(
     access: SourceOptions,
 ) -> bool:
     isolate_blocking_calls(asyncio.get_running_loop())
-    clusters = await open_clusters(config.cluster, secrets, access)
+    overload = Overload()
+    clusters = await open_clusters(config.cluster, secrets, access, throttle=overload.throttle)
     certificates = _certificates(config)
     gateway = Gateway(clusters, _options(config, accounts, certificates))
+    gateway.health.overload = overload
     service = GatewayService(
         gateway,
         config,
@@ -302,8 +304,6 @@ async def _serve(
             _print_status(config, f"no accounts are configured: serving {demo} on loopback")
         for cluster in clusters.values():
             _print_status(config, cluster.description)
-        if pace := describe_pace(clusters.values()):
-            _print_status(config, pace)
         for node, port in gateway.ports.items():
             url = _public_url(port, config.server)
             _print_status(config, f"serving {node} at {url}" if node else f"open {url} in a browser")

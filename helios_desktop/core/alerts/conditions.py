@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
 from helios_desktop.core.alerts.urgency import find_urgency, may_continue
 from helios_desktop.core.cluster.headline import tunnel_doubt
-from helios_desktop.core.cluster.health.lateness import news_since_ns
+from helios_desktop.core.cluster.health.lateness import lateness_doubt, news_since_ns
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, ObserverState
 from helios_desktop.core.config.settings import AlertKind
@@ -62,7 +62,7 @@ def find_conditions(state: ClusterState, events: Iterable[Event] = ()) -> Condit
     # After a member is back, the monitor needs a while to connect to it again.
     since_ns = state.now_ns - (0 if are_all_lost else CALM_NS)
     nodes = {span.node for span in spans if span.is_lost and (span.is_open or span.last_ns > since_ns)}
-    conditions = (*_lost_observers(missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
+    conditions = (*_lost_observers(state, missing, nodes, are_all_lost=are_all_lost), *_open_incidents(state))
     return ConditionReport(conditions, frozenset(unknown), dict(_ended_incidents(events)))
 
 
@@ -130,13 +130,16 @@ def _is_missing(observer: ObserverState, state: ClusterState) -> bool:
     return observer.connection.phase not in RECEIVING or is_due
 
 
-def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool) -> Iterator[Condition]:
+def _lost_observers(
+    state: ClusterState, missing: list[ObserverState], nodes: Container[str], *, are_all_lost: bool
+) -> Iterator[Condition]:
     """Find the servers that are lost. `nodes` are the lost members, which have an incident."""
     if are_all_lost and any(observer.node not in nodes for observer in missing):
         last_ns = max(
             (observer.traffic.last_ns for observer in missing if observer.traffic.last_ns is not None), default=None
         )
-        text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {tunnel_doubt(missing)}"
+        doubt = tunnel_doubt(missing) or lateness_doubt(state)
+        text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {doubt}"
         # A power loss of all members looks just like this.
         yield Condition("observer_lost", "", text.rstrip(), Severity.CRITICAL, last_ns)
         return
@@ -144,7 +147,7 @@ def _lost_observers(missing: list[ObserverState], nodes: Container[str], *, are_
         if observer.node in nodes:
             continue  # the incident explains it
         name = observer.name if observer.node in (None, observer.name) else f"{observer.name} ({observer.node})"
-        text = f"No status from {observer.server} {name}. {tunnel_doubt([observer])}".rstrip()
+        text = f"No status from {observer.server} {name}. {tunnel_doubt([observer]) or lateness_doubt(state)}".rstrip()
         since_ns = (
             observer.traffic.last_ns
             if observer.connection.phase not in RECEIVING

@@ -15,6 +15,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Credentials
 from helios_desktop.core.sources.net.endpoint import Ask, Endpoint
 from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.core.sources.pace import Throttle
 from helios_desktop.core.sources.registry import needs_login
 
 _UNLIMITED_BYTES: Final = 2**62
@@ -50,6 +51,7 @@ class ClusterConfig:
     read_credentials:    returns the credentials as their file or the keyring has them now; None if it has none
     keeps_recent_only:   a monitor keeps in memory only the last minutes, because no window shows it
     slowdown:            etcd members are polled this many times less often than usual
+    throttle:            slows them further; shared by the clusters of a recorder. None for a fixed pace
     """
 
     name: str
@@ -76,6 +78,7 @@ class ClusterConfig:
     )
     keeps_recent_only: bool = False
     slowdown: int = 1
+    throttle: Throttle | None = None
 
     @property
     def address(self) -> Address:

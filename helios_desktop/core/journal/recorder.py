@@ -38,6 +38,7 @@ CHECKPOINT_EVERY: Final = 2_500
 """Number of observations between two checkpoints: at most this many must be folded to reach any point in time."""
 CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
 """Large observations get a checkpoint sooner, because nothing after the last one can be deleted to free space."""
+_OVERLOADED_INTERVAL_S: Final = 1.0
 CLOSING_S: Final = 10.0
 
 
@@ -136,6 +137,10 @@ class Recorder:
     def remove_note(self, note_id: int) -> None:
         """Delete a note."""
         self._queue.put_note(RemoveNote(note_id))
+
+    def set_overloaded(self, *, is_overloaded: bool) -> None:
+        """Commit only once per second while the process is overloaded. A kill can then lose that second."""
+        self._writer_thread.interval_s = _OVERLOADED_INTERVAL_S if is_overloaded else BATCH_INTERVAL_S
 
     async def flush(self) -> None:
         """Wait until everything that was recorded so far is on the disk, unless it cannot be written now."""

@@ -257,6 +257,7 @@ class WriterThread:
         self.first_event = run.started_ns // 1_000
         """The number for the first event of this run: by the clock, but larger than each number in the journal."""
         self.needs_checkpoint = False
+        self.interval_s = BATCH_INTERVAL_S
         self.lost = 0
         """How many observations were given up after an unexpected error."""
         self._path = path
@@ -285,7 +286,7 @@ class WriterThread:
                 return
             while not self._is_ending.is_set():
                 if self._queue.wait(0.0 if self._is_retention_due() else IDLE_S):
-                    self._is_ending.wait(max(0.0, self._queue.waiting_since + BATCH_INTERVAL_S - time.monotonic()))
+                    self._is_ending.wait(max(0.0, self._queue.waiting_since + self.interval_s - time.monotonic()))
                 self._delete_old_data()
                 if not self._write_waiting():
                     self._is_ending.wait(RETRY_S)

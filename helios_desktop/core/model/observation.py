@@ -22,8 +22,8 @@ STATUS_PERIOD_S: Final = 5.0
 STATUS_PERIOD_NS: Final = round(STATUS_PERIOD_S * NS)
 Int64 = Annotated[int, Meta(ge=-(2**63), le=2**63 - 1)]
 """JSON allows larger numbers, but no time is larger."""
-MAX_SLOWDOWN: Final = 2
-"""Sessions can poll this many times less often than usual. The lab has judged the rules up to this."""
+MAX_SLOWDOWN: Final = 4
+"""Sessions can poll this many times less often than usual. Beyond this, the graphs of metrics would have gaps."""
 Slowdown = Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)]
 MONITOR: Final = ""
 """The `observer` of ticks, which come from the monitor itself."""
@@ -36,7 +36,7 @@ class Kind(StrEnum):
     """What the text of an observation is."""
 
     FRAME = "frame"  # a text frame from the gateway
-    SENT = "sent"  # a text frame that we sent: a ping, a subscribe
+    SENT = "sent"  # a text frame that we sent: a ping, a subscribe. If we poll: how often we do so from now on
     REST = "rest"  # an HTTP response; `source` names the request
     LOG = "log"  # a line of a log as JSON, and what follows from it; `source` is its file and number
     CONNECTION = "connection"  # a `ConnectionChange` as JSON

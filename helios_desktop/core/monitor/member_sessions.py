@@ -38,6 +38,7 @@ from helios_desktop.core.monitor.relay import OFFERED_PROTOCOLS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.retry import UnattendedRetries
+from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import GatewaySession, Identity, SessionOptions, SourceSession
 from helios_desktop.core.system.tasks import error_name, keep_running, run_until_first_end
@@ -53,6 +54,7 @@ class SessionOwner(Protocol):
 
     config: ClusterConfig
     topics: frozenset[Topic]
+    pace: Pace
 
     @property
     def state(self) -> ClusterState:
@@ -226,7 +228,7 @@ class MemberSessions:
             now_ns=self._steady_ns,
             rng=self._rng,
             phase_ns=self._phase_ns,
-            slowdown=self._owner.config.slowdown,
+            pace=self._owner.pace,
             node=node,
             topics=self._owner.topics,
             epoch=0 if before is None else before.connection.epoch,

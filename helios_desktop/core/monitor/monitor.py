@@ -42,6 +42,7 @@ from helios_desktop.core.journal.writer import Checkpoint
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.event import RecordedObservation
 from helios_desktop.core.model.observation import (
+    MAX_SLOWDOWN,
     RECEIVING,
     Cause,
     ClockChange,
@@ -63,12 +64,13 @@ from helios_desktop.core.monitor.relay import NamedCheckpoint, read_relayed
 from helios_desktop.core.recordings.live_recorder import LiveRecorder, checkpoint_of
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.registry import LIVE_SOURCES
 from helios_desktop.core.sources.source import ComparingSession, Download, MemberSource
 
 TICK_OFFSET_NS: Final = 3 * NS // 10
 """A tick comes this long after the sessions have polled, when the responses have arrived."""
-_PHASES_NS: Final = 2 * NS
+_PHASES_NS: Final = 2 * NS * MAX_SLOWDOWN
 _CONNECTING: Final = frozenset({Phase.AUTHENTICATING, Phase.CONNECTING, Phase.SYNCING})
 MAX_BATCH: Final = 64
 """Maximum number of frames in a batch. Batches help the window to keep up with 5 000 frames per second."""
@@ -101,6 +103,7 @@ class Monitor:
 
     config: how to connect. A gateway that relays can add the name and the label of its cluster
     topics: the current subscription
+    pace:   how often its sessions poll
     """
 
     def __init__(
@@ -128,6 +131,7 @@ class Monitor:
         """
         self.config = config
         self.topics = config.topics
+        self.pace = Pace(config.slowdown, rng.random())
         self._steady_ns = now_ns
         self._wall_ns = wall_ns or now_ns
         self._clock_shift_ns = 0
@@ -141,7 +145,7 @@ class Monitor:
         )
         self._journal = None if recorder is None else LiveRecorder(recorder, self._projection)
         # If the clusters of one process were polled at the same moment, they would all seem to respond slowly.
-        self._phase_ns = rng.randrange(_PHASES_NS * config.slowdown)
+        self._phase_ns = rng.randrange(_PHASES_NS)
         self._relay = relay
         self._known = KnownMembers(config, folder) if folder is not None and _connects_to_members(config) else None
         self._sessions = MemberSessions(
@@ -227,6 +231,8 @@ class Monitor:
     async def run(self) -> None:
         """Watch the cluster until cancelled."""
         await self.run_past()
+        if self.config.throttle is not None:
+            await self.config.throttle.wait_for_start()
         async with asyncio.TaskGroup() as group:
             self._group = group
             # After `continue_from`, times continue from those of another machine, whose clock may be ahead.
@@ -248,10 +254,19 @@ class Monitor:
                         self._check_clock()
                     self._on_observation(tick(self._steady_ns()))
                     self._sessions.poll(self.now_ns())
+                    self._follow_throttle()
             finally:
                 # A task group that ends accepts no more tasks, but frames may still arrive.
                 self._group = None
                 self._sessions.start_no_more()
+
+    def _follow_throttle(self) -> None:
+        if (throttle := self.config.throttle) is None:
+            return
+        # Unknown health is no trouble: overload itself causes it, and more polls would add to that.
+        self.pace.follow(throttle.level, self._steady_ns(), is_calm=not self.state.open_incidents)
+        if self._journal is not None:
+            self._journal.recorder.set_overloaded(is_overloaded=throttle.level > 0)
 
     def listen(self, listener: Listener) -> Callable[[], None]:
         """Call `listener` for each observation. Return a function that stops this."""

@@ -25,6 +25,7 @@ from helios_desktop.core.sources.log_warnings import LogWarning
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.reader import Reader
 
 Download = Callable[[int, int, Path], Awaitable[bool]]
@@ -54,7 +55,7 @@ class SessionOptions:
     on_observation: must return quickly, since nothing is received meanwhile
     now_ns:         the time in epoch nanoseconds, by a clock that is never set
     phase_ns:       a session that polls does so this long after each multiple of its period
-    slowdown:       a session that polls does so this many times less often than usual
+    pace:           how often a session polls, if it does. It can change at any time
     node:           the node to ask the server about, or that a member list has named for this address; otherwise None
     epoch:          that of the last connection of an earlier session with this name, since epochs must be unique
     refused:        shared by all sessions of a program
@@ -70,7 +71,7 @@ class SessionOptions:
     now_ns: Callable[[], int]
     rng: random.Random = field(default_factory=random.Random)
     phase_ns: int = 0
-    slowdown: int = 1
+    pace: Pace = field(default_factory=Pace)
     node: str | None = None
     topics: frozenset[Topic] = ALL_TOPICS
     epoch: int = 0

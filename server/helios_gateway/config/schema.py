@@ -1,6 +1,6 @@
 """The keys of the configuration, and their defaults. Those of [limits] and [tokens] are declared where they apply."""
 
-from typing import Annotated, Final, Literal
+from typing import Annotated, Literal
 
 from msgspec import Meta, Struct, field
 
@@ -15,8 +15,6 @@ LogLevel = Literal["debug", "info", "warning", "error"]
 LogFormat = Literal["text", "json"]
 KeyPath = tuple[str, ...]
 """Section and key."""
-MANY_CLUSTERS: Final = 40
-"""More etcd clusters than this, polled every second, can need more than the one core that a gateway uses."""
 
 
 class ServerSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
@@ -72,10 +70,10 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         ),
     ] = ""
     status_period_s: Annotated[
-        Annotated[int, Meta(ge=1, le=MAX_SLOWDOWN)] | None,
+        Annotated[int, Meta(ge=1, le=2)] | None,
         setting_info(
             "How often the status of each etcd member is read",
-            f"Its metrics are read half as often. By default 1, and 2 with more than {MANY_CLUSTERS} etcd clusters.",
+            f"Its metrics are read half as often. By default 1. An overloaded recorder extends it up to {MAX_SLOWDOWN}.",
             unit="seconds",
             example="2",
         ),

@@ -11,7 +11,7 @@ from helios_gateway.admission import http_protocol
 from helios_gateway.admission.access import AccessPolicy, header_token
 from helios_gateway.backend import ClusterBackend
 from helios_gateway.metrics.counters import Gauges, Metrics
-from helios_gateway.overload import OVERLOADED, Overload
+from helios_gateway.overload import OVERLOADED, SLOWED, Overload
 from helios_gateway.readiness import Check, ClusterReadiness
 
 if TYPE_CHECKING:
@@ -27,7 +27,7 @@ STALL_TIMEOUT_S: Final = 2.0
 
 
 class GatewayHealth:
-    """The health of the gateway. `is_draining` and `has_failed` are set from outside."""
+    """The health of the gateway. `is_draining`, `has_failed` and `overload` are set from outside."""
 
     def __init__(self, clusters: Mapping[str, ClusterBackend]) -> None:
         self._clusters = clusters
@@ -54,7 +54,7 @@ class GatewayHealth:
         excluded:    checks that are ignored
         has_details: False leaves out names and reasons, which can contain addresses
         """
-        if self.overload.is_present and Check.OBSERVING not in excluded:
+        if self.overload.problem == OVERLOADED and Check.OBSERVING not in excluded:
             return False, [OVERLOADED]  # it explains the other problems
         if reason := self._why_not_serving():
             return False, [reason]
@@ -65,7 +65,7 @@ class GatewayHealth:
             if failed and check not in excluded:
                 is_ready &= not check.is_required
                 lines += failed if has_details else [f"Not {check}: {len(failed)} of {len(problems)} clusters"]
-        return is_ready, lines
+        return is_ready, [*lines, SLOWED] if self.overload.problem == SLOWED else lines
 
     def is_ready(self) -> bool:
         """Return whether the gateway serves clients, and observes, records and delivers for every cluster."""

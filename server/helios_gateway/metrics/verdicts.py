@@ -20,6 +20,7 @@ DESCRIPTIONS: Final = {
     "helios_gateway_sharing": "1 if the recorder shares its observations through NATS",
     "helios_gateway_due_notifications": "Notifications that a channel has not accepted yet",
     "helios_cluster_health": "1 for the current health of the cluster",
+    "helios_gateway_poll_slowdown": "How many times less often than usual the members are polled",
     "helios_cluster_writes": "1 for the current state of writes",
     "helios_cluster_has_leader": "1 if the cluster has a leader",
     "helios_cluster_term": "The term of the leader",
@@ -50,6 +51,7 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
     if Check.OBSERVING in readiness.problems:
         return
     health = readiness.health
+    yield "helios_gateway_poll_slowdown", {}, readiness.slowdown
     yield from _state_set("helios_cluster_health", health.level)
     yield from _state_set("helios_cluster_writes", health.writes)
     yield "helios_cluster_has_leader", {}, health.has_leader

@@ -1,10 +1,10 @@
-"""Finds out why a real cluster is not observed, recorded or alerted about. Each function returns "" if all is well."""
+"""Finds out why a real cluster is not observed, recorded or alerted about. A reason is "" if all is well."""
 
 from collections.abc import Sequence
 from typing import Final
 
 from helios_desktop.core.alerts.conditions import is_reporting
-from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
+from helios_desktop.core.cluster.state import NOT_CONNECTED, ClusterState, assess, is_state_old
 from helios_desktop.core.config.setting_reader import Mistake
 from helios_desktop.core.journal.writer_thread import RecordingStatus
 from helios_desktop.core.model.formatting import age_text
@@ -15,6 +15,12 @@ from helios_desktop.core.model.timestamps import NS
 STARTING: Final = "The recorder is starting."
 MAX_UNWRITTEN_NS: Final = 60 * NS
 """A disk that hangs reports no error, so only the age of the last write shows it."""
+
+
+def slowdown_of(state: ClusterState) -> int:
+    """Return how many times less often than usual the members are polled."""
+    polling = (observer for observer in state.observers.values() if observer.connection.phase not in NOT_CONNECTED)
+    return max((observer.capabilities.slowdown for observer in polling), default=1)
 
 
 def why_not_observing(state: ClusterState, now_ns: int) -> str:

@@ -633,16 +633,6 @@ async def test_what_can_pass_does_not_prevent_the_start(source: str, access: Sou
     assert len(await observed_cluster.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
 
 
-@pytest.mark.parametrize(
-    ("count", "period_s", "is_slow"), [(40, None, False), (41, None, True), (41, 1, False), (1, 2, True)]
-)
-async def test_many_etcd_clusters_are_polled_less_often(count: int, period_s: int | None, is_slow: bool) -> None:
-    sources = tuple(f"etcd://127.0.0.1:{10 + number}" for number in range(count))
-    settings = ClusterSettings(sources=sources, status_period_s=period_s)
-    clusters = await observed_cluster.open_clusters(settings, {}, SourceOptions())
-    assert ("every 2 s" in observed_cluster.describe_pace(clusters.values())) is is_slow
-
-
 def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Path) -> None:
     file = SettingsFile(tmp_path)
     cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), file)

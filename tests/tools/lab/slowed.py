@@ -1,4 +1,4 @@
-"""Monitors that poll less often, as those of a gateway with many clusters do.
+"""Monitors that poll less often, as those of an overloaded recorder do.
 
 `slowed` derives their observations from a recording. As a program, this is `helios-desktop` with the slowdown
 in its first argument.
@@ -19,6 +19,7 @@ from helios_desktop.core.model.observation import Kind, Observation, connection_
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd.metrics import GAUGES, Scrape
 from helios_desktop.core.sources.etcd.responses import MEMBER_LIST, METRICS, METRICS_PERIOD_NS, STATUS
+from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.source import SessionOptions
 
 SLOWDOWN_VARIABLE: Final = "LAB_SLOWDOWN"
@@ -92,7 +93,7 @@ def _added(skipped: Scrape | None, scrape: Scrape) -> Scrape:
 
 def _run(slowdown: int) -> int:
     def slow_options(name: str, **options: Any) -> SessionOptions:
-        options["slowdown"] = slowdown
+        options["pace"] = Pace(slowdown)
         return SessionOptions(name, **options)
 
     with patch("helios_desktop.core.monitor.member_sessions.SessionOptions", slow_options):

@@ -46,9 +46,11 @@ class Evidence:
     def __init__(self, state: ClusterState) -> None:
         self.state = state
         self.now_ns = state.now_ns
-        # After another gateway has taken over, the observers can differ in how often they poll.
-        known = (observer.capabilities for observer in state.observers.values() if observer.node)
-        self.capabilities = max(known, key=lambda capabilities: capabilities.slowdown, default=Capabilities())
+        # Sessions announce a new pace one after another, and a session that was closed no longer does.
+        known = [observer for observer in state.observers.values() if observer.node]
+        polling = [observer for observer in known if observer.connection.phase is not Phase.CLOSED] or known
+        paces = (observer.capabilities for observer in polling)
+        self.capabilities = max(paces, key=lambda capabilities: capabilities.slowdown, default=Capabilities())
         self.cut_off_ns = self.capabilities.contact_timeout_ns + self.capabilities.status_period_ns
         self.duplicates = self._find_duplicates()
         # Of two nodes with one id, only a leader's reports are useful: those about the other members are still right.

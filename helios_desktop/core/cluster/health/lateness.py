@@ -30,6 +30,13 @@ def track_lateness(state: ClusterState, now_ns: int, *, is_tick: bool) -> Cluste
     return state
 
 
+def lateness_doubt(state: ClusterState) -> str:
+    """Return a sentence if the monitor was late so recently that this can explain missing data; otherwise ""."""
+    if state.now_ns - state.late_ns > _ASLEEP_NS:
+        return ""
+    return "The monitor itself is overloaded or was suspended, which may be the cause: check its machine."
+
+
 def has_slept(state: ClusterState, since_ns: int) -> bool:
     """Return whether the monitor has woken up at this time or later."""
     return state.last_sleep is not None and (state.last_sleep.until_ns or 0) >= since_ns

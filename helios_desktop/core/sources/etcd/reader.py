@@ -34,6 +34,7 @@ from helios_desktop.core.sources.etcd.responses import (
     DATA_HASH,
     MEMBER_LIST,
     METRICS,
+    PACE,
     SESSION_LIMIT,
     STATUS,
     STATUS_PERIOD_NS,
@@ -101,6 +102,8 @@ def read(
     found: _Read = memory, report
     if observation.kind is Kind.CONNECTION:
         return _read_connection(memory, report, observation)
+    if observation.source == PACE and (change := parse(ConnectionChange, observation.text)):
+        return Reading(memory, report, _capabilities(change))
     if observation.source == STATUS:
         found = _read_status(memory, report, observation, others)
     elif observation.source == MEMBER_LIST:
@@ -126,14 +129,17 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
         return Reading(memory, report)
     if report.conditions and change.cause not in {*WITH_LOG, Cause.NONE}:
         report = replace(report, conditions=())
-    capabilities = replace(
+    return Reading(memory, report, _capabilities(change))
+
+
+def _capabilities(change: ConnectionChange) -> Capabilities:
+    return replace(
         CAPABILITIES,
         status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
         contact_timeout_ns=change.slowdown * CAPABILITIES.contact_timeout_ns,
         slowdown=change.slowdown,
         tool=change.tool,
     )
-    return Reading(memory, report, capabilities)
 
 
 def _read_member_list(

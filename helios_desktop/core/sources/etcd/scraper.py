@@ -15,6 +15,7 @@ from helios_desktop.core.sources.etcd.routes.route import Route
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.http import parse_date, read_whole_body
+from helios_desktop.core.system.timeouts import patient_timeout
 
 METRICS_TIMEOUT_S: Final = 3.0
 KEPT_STREAM_TIMEOUT_S: Final = 600.0
@@ -129,7 +130,7 @@ class Scraper:
         since_s = time.monotonic()
         try:
             async with (
-                asyncio.timeout(KEPT_STREAM_TIMEOUT_S if self._route.keeps_streams else METRICS_TIMEOUT_S),
+                patient_timeout(KEPT_STREAM_TIMEOUT_S if self._route.keeps_streams else METRICS_TIMEOUT_S),
                 http.get("/metrics", allow_redirects=False) as response,
             ):
                 body = await read_whole_body(response, MAX_METRICS_BYTES)

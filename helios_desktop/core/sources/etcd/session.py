@@ -1,7 +1,7 @@
 """Watches one etcd member: reads its status every second, its metrics every 2 s, and the member list if it may differ.
 
 The two are read independently, because each can hang while the other responds. If neither does, a TCP handshake shows
-whether the machine is there. `SessionOptions.slowdown` multiplies both periods.
+whether the machine is there. `SessionOptions.pace` multiplies both periods.
 """
 
 import asyncio
@@ -38,6 +38,7 @@ from helios_desktop.core.sources.etcd.responses import (
     MEMBER_LIST,
     METRICS,
     METRICS_PERIOD_NS,
+    PACE,
     SESSION_LIMIT,
     STATUS,
     STATUS_PERIOD_NS,
@@ -58,6 +59,7 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.retry import needs_user
 from helios_desktop.core.sources.source import DataPosition, SessionOptions
 from helios_desktop.core.system.tasks import run_until_first_end
+from helios_desktop.core.system.timeouts import patient_timeout
 
 METRICS_OFFSET_NS: Final = NS // 20
 """The metrics are read after the status, which would otherwise wait for them."""
@@ -109,7 +111,9 @@ class EtcdSession:
         self._may_try = options.may_try
         self._now_ns = options.now_ns
         self._phase_ns = options.phase_ns
-        self._slowdown = options.slowdown
+        self._pace = options.pace
+        self._slowdown = options.pace.promised
+        """As the fold knows it."""
         self._epoch = options.epoch
         self._phase = Phase.IDLE
         self._cause = Cause.NONE
@@ -215,9 +219,17 @@ class EtcdSession:
     def _is_polling(self) -> bool:
         return self._phase not in (Phase.CLOSED, Phase.REJECTED)
 
-    def _until_next_s(self, period_ns: int, offset_ns: int = 0) -> float:
-        """All members are polled at the same time, so that their indices can be compared."""
-        period_ns *= self._slowdown
+    def _schedule_poll(self, period_ns: int, offset_ns: int = 0) -> float:
+        """Return the seconds until the next poll, and announce a new pace first, so that the poll is not overdue.
+
+        All members are polled at the same time, so that their indices can be compared.
+        """
+        if self._slowdown != self._pace.promised:
+            self._slowdown = self._pace.promised
+            change = ConnectionChange(self._phase, slowdown=self._slowdown, tool=self._tool)
+            text = msgspec.json.encode(change).decode()
+            self._on_observation(Observation(self._name, self._epoch, self._now_ns(), Kind.SENT, text, PACE))
+        period_ns *= self._pace.slowdown
         return (period_ns - (self._now_ns() - self._phase_ns - offset_ns) % period_ns) / NS
 
     def _ms_since(self, since_ns: int) -> float:
@@ -238,7 +250,7 @@ class EtcdSession:
     async def _wait_for_next_status(self) -> None:
         self._wake_up.clear()
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(0 if self._is_stopping else self._until_next_s(STATUS_PERIOD_NS)):
+            async with asyncio.timeout(0 if self._is_stopping else self._schedule_poll(STATUS_PERIOD_NS)):
                 await self._wake_up.wait()
 
     async def _poll_status(self, link: _Link) -> None:
@@ -304,7 +316,9 @@ class EtcdSession:
         reading = asyncio.create_task(self._call(link, Call.STATUS))
         connect_failure: Failure | None = None
         try:
-            await asyncio.wait({reading}, timeout=PROBE_AFTER_S)
+            with contextlib.suppress(TimeoutError):
+                async with patient_timeout(PROBE_AFTER_S):
+                    await asyncio.wait({reading})
             if not reading.done() and not self._do_metrics_respond:
                 probing = asyncio.create_task(self._probe(link))
                 try:
@@ -344,7 +358,7 @@ class EtcdSession:
 
     async def _poll_metrics(self, link: _Link) -> None:
         while True:
-            await asyncio.sleep(self._until_next_s(METRICS_PERIOD_NS, METRICS_OFFSET_NS))
+            await asyncio.sleep(self._schedule_poll(METRICS_PERIOD_NS, METRICS_OFFSET_NS))
             is_due = self._now_ns() >= self._next_metrics_ns and self._cause in _MAY_HAVE_METRICS
             if self._is_polling and self._is_prepared and is_due:
                 await self._read_metrics(link)

@@ -29,6 +29,7 @@ from helios_desktop.core.sources.etcd.session import EtcdSession
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Endpoint
+from helios_desktop.core.sources.pace import Pace
 from helios_desktop.core.sources.source import SessionOptions
 from helios_desktop.core.system.tasks import in_background
 
@@ -150,7 +151,8 @@ class Watched:
         self.observations: list[Observation] = []
         self.found: Mapping[str, Address] = {}
         self._changed = asyncio.Event()
-        options = SessionOptions(endpoint.address.name, self._add, time.time_ns, slowdown=slowdown)
+        self.pace = Pace(slowdown)
+        options = SessionOptions(endpoint.address.name, self._add, time.time_ns, pace=self.pace)
         self.session = EtcdSession(endpoint, replace(options, on_members=self._set_found))
 
     def _add(self, observation: Observation) -> None:

@@ -29,6 +29,7 @@ from helios_desktop.core.sources.net.proxies import proxy_of
 from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
+from helios_desktop.core.system.timeouts import patient_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
 _NEW_STREAM_S: Final = 5.0
@@ -137,7 +138,7 @@ class DirectRoute:
             return None
         since_s = time.monotonic()
         try:
-            async with asyncio.timeout(timeout_s):
+            async with patient_timeout(timeout_s):
                 transport = await open_stream(self._address, asyncio.Protocol())
         except CONNECT_ERRORS as error:
             raise CallError(failure_of_error(error, self._address)) from None
@@ -150,7 +151,7 @@ class DirectRoute:
         if not address.is_encrypted:
             return None
         try:
-            async with asyncio.timeout(_HANDSHAKE_TIMEOUT_S):
+            async with patient_timeout(_HANDSHAKE_TIMEOUT_S):
                 transport = await open_stream(address, asyncio.Protocol(), tls.context(HTTP_2), tls.name_of(address))
         except CONNECT_ERRORS as error:
             if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code == EXPIRED:

@@ -22,6 +22,7 @@ from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.proxies import proxy_of, through
 from helios_desktop.core.sources.net.redaction import Redactor
+from helios_desktop.core.system.timeouts import patient_timeout
 
 STATUS_TIMEOUT_S: Final = 3.0
 LOGIN_TIMEOUT_S: Final = 10.0
@@ -117,7 +118,7 @@ class EtcdClient:
 
     async def _call(self, call: Call, request: Message, timeout_s: float) -> Message:
         try:
-            async with asyncio.timeout(timeout_s):
+            async with patient_timeout(timeout_s):
                 connection = await self._connect()
                 return await connection.call(call, request, self._token)
         except TimeoutError:

@@ -1,0 +1,39 @@
+"""A timeout that does not blame a server for the time in which this process was late."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from typing import Final
+
+_STEP_S: Final = 0.25
+_LATE_SHARE: Final = 0.1
+"""Late time counts a little, so that a process that is always late still notices a dead connection."""
+_MAX_LATE_STEP_S: Final = 1.0
+
+
+@asynccontextmanager
+async def patient_timeout(timeout_s: float) -> AsyncIterator[None]:
+    """Like `asyncio.timeout`, but it takes about ten times as long while the event loop is late.
+
+    The response may then be waiting in the socket. Giving up would cost a new connection, and add to the load.
+    """
+    loop = asyncio.get_running_loop()
+
+    def wait(left_s: float) -> asyncio.TimerHandle:
+        return loop.call_later(min(left_s, _STEP_S), count, left_s, loop.time())
+
+    def count(left_s: float, since_s: float) -> None:
+        nonlocal timer
+        passed_s = loop.time() - since_s
+        left_s -= passed_s if passed_s < 2 * _STEP_S else min(_LATE_SHARE * passed_s, _MAX_LATE_STEP_S)
+        if left_s > 0:
+            timer = wait(left_s)
+        else:
+            timeout.reschedule(loop.time())
+
+    async with asyncio.timeout(None) as timeout:
+        timer = wait(timeout_s)
+        try:
+            yield
+        finally:
+            timer.cancel()
