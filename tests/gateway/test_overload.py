@@ -1,33 +1,53 @@
-"""A gateway that cannot keep up says so."""
+"""A gateway that cannot keep up throttles its monitors, and says so."""
+
+from itertools import pairwise
 
 import pytest
 
-from helios_gateway.overload import OVERLOADED, Overload
+from helios_desktop.core.sources.pace import MAX_LEVEL
+from helios_gateway.overload import CAUGHT_UP, OVERLOADED, SLOWED, Overload
 from tests.gateway.served import Served
 
 
 @pytest.mark.parametrize(
-    ("delays_s", "lines"),
+    ("delays_s", "lines", "level"),
     [
-        ([0.01] * 40, []),
-        ([60, 0, 0], []),
-        ([3, 3, 3], [OVERLOADED]),
-        ([0.1] * 20 + [0.04, 0.06, 0.04] * 20, [OVERLOADED]),
-        ([0.1] * 20 + [0] * 20, [OVERLOADED, "The recorder has caught up."]),
+        ([0.01] * 40, [], 0),
+        ([60] + [0] * 40, [], 0),
+        ([3] * 20, [SLOWED, OVERLOADED], MAX_LEVEL),
+        ([0.1] * 20 + [0.04, 0.06, 0.04] * 200, [SLOWED], 0.25),
+        ([3] * 20 + [0] * 1_000, [SLOWED, OVERLOADED, SLOWED, CAUGHT_UP], 0),
     ],
     ids=["calm", "one pause", "very late", "at the limit", "over"],
 )
-def test_lasting_overload_is_logged_once(
-    delays_s: list[float], lines: list[str], caplog: pytest.LogCaptureFixture
+def test_lasting_overload_throttles_and_is_logged_once(
+    delays_s: list[float], lines: list[str], level: float, caplog: pytest.LogCaptureFixture
 ) -> None:
     overload = Overload()
     for delay_s in delays_s:
         overload.add(delay_s)
-    assert caplog.messages == lines
+    assert (caplog.messages, overload.throttle.level) == (lines, level)
+
+
+@pytest.mark.parametrize("needed", [0.25, 1.5])
+def test_level_settles_at_what_is_needed_without_flicker(needed: float, caplog: pytest.LogCaptureFixture) -> None:
+    overload, levels = Overload(), []
+    for _sample in range(28_000):  # an hour
+        overload.add(0.1 if overload.throttle.level < needed else 0)
+        levels.append(overload.throttle.level)
+    assert max(levels) == needed
+    assert 0 < sum(after < before for before, after in pairwise(levels)) < 10
+    assert caplog.messages == [SLOWED]
+
+
+async def test_gateway_that_only_polls_less_often_is_ready_and_says_so(served: Served) -> None:
+    served.gateway.health.overload.problem = SLOWED
+    async with served.http.get(f"{served.url}/readyz") as response:
+        assert (response.status, await response.text()) == (200, f"ready\n{SLOWED}\n")
 
 
 async def test_overloaded_gateway_is_not_ready_unless_observing_is_excluded(served: Served) -> None:
-    served.gateway.health.overload.is_present = True
+    served.gateway.health.overload.problem = OVERLOADED
     async with served.http.get(f"{served.url}/readyz") as response:
         assert (response.status, await response.text()) == (503, f"{OVERLOADED}\n")
     assert OVERLOADED not in served.gateway.health.report(["observing"])[1]

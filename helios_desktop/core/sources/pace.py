@@ -24,12 +24,13 @@ class Throttle:
 
     def __init__(self) -> None:
         self.level = 0.0
-        self._starting = asyncio.Lock()
+        self._last_start_s = -math.inf
 
     async def wait_for_start(self) -> None:
-        """Let monitors connect one after another. The later the loop is, the longer that takes."""
-        await self._starting.acquire()
-        asyncio.get_running_loop().call_later(_START_INTERVAL_S, self._starting.release)
+        """Let monitors connect one after another. Overload does not prolong that, or the last would stay unwatched."""
+        now_s = asyncio.get_running_loop().time()
+        self._last_start_s = max(now_s, self._last_start_s + _START_INTERVAL_S)
+        await asyncio.sleep(self._last_start_s - now_s)
 
 
 class Pace:

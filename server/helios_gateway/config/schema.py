@@ -73,7 +73,7 @@ class ClusterSettings(Struct, frozen=True, kw_only=True, forbid_unknown_fields=T
         Annotated[int, Meta(ge=1, le=2)] | None,
         setting_info(
             "How often the status of each etcd member is read",
-            f"Its metrics are read half as often. By default 1. An overloaded recorder extends it up to {MAX_SLOWDOWN}.",
+            f"Its metrics are read half as often. By default 1. Overload extends it, up to {MAX_SLOWDOWN}.",
             unit="seconds",
             example="2",
         ),

@@ -70,6 +70,7 @@ def test_verdicts_are_exported() -> None:
     assert {name: value for name, value in found.items() if value} == {
         **{f"helios_gateway_{check}": 1 for check in Check},
         "helios_gateway_due_notifications webhook": 2,
+        "helios_gateway_poll_slowdown": 1,
         "helios_cluster_health degraded": 1,
         "helios_cluster_writes working": 1,
         "helios_cluster_has_leader": 1,

@@ -90,7 +90,7 @@ async def _etcd(folder: Path, *, caches_metrics: bool = False) -> AsyncIterator[
             await asyncio.sleep(1 / WRITES_PER_S)
 
     try:
-        await cluster.start()
+        await cluster.start(has_proxies=False)  # they would share this loop, whose pauses would be faults
         leader = await cluster.wait_for_leader()
         profile = {"ca_file": str(files.ca), "cert_file": str(files.client), "key_file": str(files.client_key)}
         async with in_background(write(), "writes"), cached_metrics(cluster.members.values(), files) as port:
@@ -126,7 +126,7 @@ async def _gateway(profiles: Mapping[str, _Profile], webhook: str = "") -> Async
         quiet = {"stdout": subprocess.DEVNULL, "stderr": subprocess.DEVNULL}
         async with _process(*gateway, "--port=0", *sources, env=environment, **quiet) as process:
             recording = _Recording(process.pid, config / "journals")
-            while min(recording.observations(), default=0) < _FIRST_OBSERVATIONS:
+            while min(await asyncio.to_thread(recording.observations), default=0) < _FIRST_OBSERVATIONS:
                 assert process.returncode is None, "the gateway has ended"
                 await asyncio.sleep(0.5)
             yield recording

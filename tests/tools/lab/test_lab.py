@@ -57,8 +57,15 @@ def test_monitor_that_polls_half_as_often_is_judged_with_twice_the_time(name: st
     assert result.mistakes == (KNOWN_MISTAKES | SLOW_MISTAKES).get(name, []), "\n".join(course(result))
 
 
-@pytest.mark.parametrize("shift", [0, 2])
-def test_calm_cluster_stays_healthy_if_it_is_polled_half_as_often(shift: int) -> None:
+@pytest.mark.slow
+def test_broken_link_is_found_at_the_slowest_pace() -> None:
+    run = read_run(RECORDINGS / f"followers-cut{SUFFIX}")
+    run = Run(run.truth, list(slowed(run.product, 4)), [])
+    assert not result_of(run, FAULTS[run.truth.fault].expected, slowdown=4).product.mistakes
+
+
+@pytest.mark.parametrize(("slowdown", "shift"), [(2, 0), (2, 2), (4, 0), (4, 6)])
+def test_calm_cluster_stays_healthy_if_it_is_polled_less_often(slowdown: int, shift: int) -> None:
     run = read_run(RECORDINGS / f"calm{SUFFIX}")
-    rows = replay(slowed(run.product, 2, shift), run.truth.zero_ns)
+    rows = replay(slowed(run.product, slowdown, shift), run.truth.zero_ns)
     assert {(row.level, row.writes) for row in rows if 0 <= row.at < run.truth.end} == {("healthy", "working")}

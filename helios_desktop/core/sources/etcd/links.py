@@ -19,7 +19,7 @@ _BEAT_BYTES: Final = {"3.5": 60, "3.6": 40}
 """The size is internal to etcd, so links are counted only for the versions that were measured."""
 _JITTER_NS: Final = 3 * NS // 10
 _MAX_INTERVAL_NS: Final = 5 * NS
-"""A longer interval says too little about the present."""
+"""A longer interval says too little about the present, unless all are that long."""
 _KEPT_INTERVALS: Final = 6
 _SUCCESSIVE_NS: Final = range(20 * NS, 70 * NS)
 """Round trips are published every 30 s, by two probers that can fall into different scrapes."""
@@ -36,9 +36,10 @@ class LinkBytes(Struct, frozen=True, gc=False):
     received: int
 
 
-def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes) -> tuple[LinkBytes, ...]:
-    """Return the last intervals, with the next one."""
-    return (*intervals[1 - _KEPT_INTERVALS :], new) if new.until_ns - new.since_ns <= _MAX_INTERVAL_NS else ()
+def with_interval(intervals: Sequence[LinkBytes], new: LinkBytes, period_ns: int = 0) -> tuple[LinkBytes, ...]:
+    """Return the last intervals, with the next one. `period_ns` is that of the scrapes, if it is known."""
+    is_recent = new.until_ns - new.since_ns <= max(_MAX_INTERVAL_NS, period_ns + NS)
+    return (*intervals[1 - _KEPT_INTERVALS :], new) if is_recent else ()
 
 
 def count_links(intervals: Sequence[LinkBytes], version: str, peers: int) -> tuple[int, int] | tuple[None, None]:

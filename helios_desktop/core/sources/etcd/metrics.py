@@ -108,7 +108,7 @@ def _any_of(names: Iterable[tuple[str, str]]) -> str:
     first, *others = ordered = sorted(names)
     if not others:
         return re.escape(first[0]) + first[1]
-    shared = commonprefix([name for name, _labels in ordered])
+    shared = commonprefix([name for name, _labels in ordered])  # noqa: RUF071 - they are no paths
     groups = groupby(((name[len(shared) :], labels) for name, labels in ordered), key=lambda rest: rest[0][:1])
     return f"{re.escape(shared)}(?:{'|'.join(_any_of(group) for _letter, group in groups)})"
 

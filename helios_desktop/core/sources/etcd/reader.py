@@ -34,6 +34,7 @@ from helios_desktop.core.sources.etcd.responses import (
     DATA_HASH,
     MEMBER_LIST,
     METRICS,
+    METRICS_PERIOD_NS,
     PACE,
     SESSION_LIMIT,
     STATUS,
@@ -79,6 +80,7 @@ class EtcdMemory(Struct, frozen=True, gc=False):
     connect_ms: how long a TCP handshake takes
     contacts:   with all peers by id, also those from which it expects no messages
     link_bytes: the last intervals between two scrapes, without a break
+    slowdown:   that of the session
     """
 
     member_id: str = "0"
@@ -89,6 +91,7 @@ class EtcdMemory(Struct, frozen=True, gc=False):
     connect_ms: float = 0.0
     contacts: Mapping[str, Contact] = MappingProxyType({})
     link_bytes: tuple[LinkBytes, ...] = ()
+    slowdown: int = 1
 
 
 _Read = tuple[EtcdMemory, MemberReport] | None
@@ -103,7 +106,7 @@ def read(
     if observation.kind is Kind.CONNECTION:
         return _read_connection(memory, report, observation)
     if observation.source == PACE and (change := parse(ConnectionChange, observation.text)):
-        return Reading(memory, report, _capabilities(change))
+        return _with_pace(memory, report, change)
     if observation.source == STATUS:
         found = _read_status(memory, report, observation, others)
     elif observation.source == MEMBER_LIST:
@@ -129,17 +132,18 @@ def _read_connection(memory: EtcdMemory, report: MemberReport, observation: Obse
         return Reading(memory, report)
     if report.conditions and change.cause not in {*WITH_LOG, Cause.NONE}:
         report = replace(report, conditions=())
-    return Reading(memory, report, _capabilities(change))
+    return _with_pace(memory, report, change)
 
 
-def _capabilities(change: ConnectionChange) -> Capabilities:
-    return replace(
+def _with_pace(memory: EtcdMemory, report: MemberReport, change: ConnectionChange) -> Reading[EtcdMemory]:
+    capabilities = replace(
         CAPABILITIES,
         status_period_ns=change.slowdown * CAPABILITIES.status_period_ns,
         contact_timeout_ns=change.slowdown * CAPABILITIES.contact_timeout_ns,
         slowdown=change.slowdown,
         tool=change.tool,
     )
+    return Reading(replace(memory, slowdown=change.slowdown), report, capabilities)
 
 
 def _read_member_list(
@@ -185,7 +189,9 @@ def _identified(memory: EtcdMemory, report: MemberReport, header: ResponseHeader
     known = report.node if memory.member_id == header.member_id else None
     node = member.node_id if member is not None else known or hexadecimal(header.member_id)
     if memory.member_id != header.member_id:
-        memory = EtcdMemory(header.member_id, memory.listed, memory.listed_ns, connect_ms=memory.connect_ms)
+        memory = EtcdMemory(
+            header.member_id, memory.listed, memory.listed_ns, connect_ms=memory.connect_ms, slowdown=memory.slowdown
+        )
     if report.node not in (None, node):
         report = MemberReport(certificate=report.certificate)
     cluster_id = hexadecimal(header.cluster_id)
@@ -257,7 +263,8 @@ def _read_metrics(memory: EtcdMemory, report: MemberReport, observation: Observa
         report = replace(report, contacts=Sourced(_expected_contacts(memory), observation))
         if report.measured is not None and report.measured.epoch == observation.epoch:
             interval = LinkBytes(since_ns, _before(at_ns, scrape.took_ms), scrape.count(metrics.LINK_HEARTBEATS))
-            memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval))
+            period_ns = memory.slowdown * METRICS_PERIOD_NS
+            memory = replace(memory, link_bytes=with_interval(memory.link_bytes, interval, period_ns))
             links, links_since_ns = count_links(memory.link_bytes, version, len(memory.contacts))
     syncs, snapshots = scrape.count(metrics.SYNCS), scrape.count(metrics.SNAPSHOTS)
     round_trips = metrics.round_trips_ms(scrape)
