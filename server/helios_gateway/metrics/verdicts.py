@@ -22,6 +22,7 @@ DESCRIPTIONS: Final = {
     "helios_cluster_watched": "1 if this recorder is watching the cluster",
     "helios_cluster_alerting": "1 if this recorder is the one that sends the alerts of the cluster",
     "helios_cluster_health": "1 for the current health of the cluster",
+    "helios_gateway_poll_slowdown": "How many times less often than usual the members are polled",
     "helios_cluster_writes": "1 for the current state of writes",
     "helios_cluster_has_leader": "1 if the cluster has a leader",
     "helios_cluster_term": "The term of the leader",
@@ -54,6 +55,7 @@ def _samples(readiness: ClusterReadiness) -> Iterator[_Sample]:
     if not readiness.checks or Check.OBSERVING in readiness.problems:
         return
     health = readiness.health
+    yield "helios_gateway_poll_slowdown", {}, readiness.slowdown
     yield from _state_set("helios_cluster_health", health.level)
     yield from _state_set("helios_cluster_writes", health.writes)
     yield "helios_cluster_has_leader", {}, health.has_leader

@@ -73,6 +73,7 @@ def test_verdicts_are_exported() -> None:
         "helios_gateway_due_notifications webhook": 2,
         "helios_cluster_watched": 1,
         "helios_cluster_alerting": 1,
+        "helios_gateway_poll_slowdown": 1,
         "helios_cluster_health degraded": 1,
         "helios_cluster_writes working": 1,
         "helios_cluster_has_leader": 1,
