@@ -32,6 +32,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name
+from helios_desktop.core.system.timeouts import patient_timeout
 
 COMMAND_TIMEOUT_S: Final = 30.0
 _MAX_TEXT_CHARACTERS: Final = 1_000
@@ -222,7 +223,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     try:
         proxy = proxy_of(address)
         async with (
-            asyncio.timeout(_WEBHOOK_TIMEOUT_S),
+            patient_timeout(_WEBHOOK_TIMEOUT_S),
             aiohttp.ClientSession(cookie_jar=aiohttp.DummyCookieJar()) as http,
             http.post(
                 url,

@@ -18,6 +18,7 @@ async def patient_timeout(timeout_s: float) -> AsyncIterator[None]:
     The response may then be waiting in the socket. Giving up would cost a new connection, and add to the load.
     """
     loop = asyncio.get_running_loop()
+    timer: asyncio.TimerHandle
 
     def wait(left_s: float) -> asyncio.TimerHandle:
         return loop.call_later(min(left_s, _STEP_S), count, left_s, loop.time())
