@@ -32,11 +32,10 @@ from helios_gateway.overload import Overload
 from helios_gateway.recorder.heartbeat import send_heartbeats
 from helios_gateway.recorder.isolation import isolate_blocking_calls
 from helios_gateway.recorder.observed_cluster import (
-    SourceError,
     heartbeat_url,
-    open_clusters,
     reload_alert_settings,
 )
+from helios_gateway.recorder.opening import SourceError, open_clusters
 
 _SEND_TIMEOUT_S: Final = 0.1
 _STATUS_PERIOD_S: Final = 1.0

@@ -108,7 +108,7 @@ async def test_any_recorder_serves_the_page_the_history_and_clients(
 ) -> None:
     *_watchers, other = await recorders.divided()
     await until(lambda: len(other._fleet.other_watchers(other.key)) == 2)
-    await until(lambda: len((other.overview() or {}).get("members", ())) == 3)
+    await until(lambda: len(other.overview()["members"]) == 3)
     await first_recorded_ns(other, tmp_path / "part.helios")
     assert not other.readiness().is_watched
     gateway, monitors = Gateway({"orders": other}, GatewayOptions(DEMO_ACCOUNTS, port=0)), list[Monitor]()

@@ -79,7 +79,7 @@ async def test_paused_cluster_is_ready_and_stalled_cluster_is_not(serve: Serve) 
     async with serve() as served:
         await served.fault(fault="pause")
         assert await ask(served, "/readyz") == (200, "ready\n")
-        served.gateway.health._clusters = {"": Stalled(served.gateway.cluster)}
+        served.gateway.health._watched = {"": Stalled(served.gateway.cluster)}
         assert await ask(served, "/readyz") == (503, "The cluster is stalled\n")
 
 

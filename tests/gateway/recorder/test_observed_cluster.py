@@ -52,8 +52,8 @@ from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
 from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
-from helios_gateway.recorder import observed_cluster
-from helios_gateway.recorder.observed_cluster import ObservedCluster, SourceError
+from helios_gateway.recorder import observed_cluster, opening
+from helios_gateway.recorder.observed_cluster import ObservedCluster
 from helios_gateway.simulation.engine.faults import Start, Stop, Transfer
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
@@ -473,8 +473,10 @@ async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeyp
 
 
 async def test_incomplete_login_is_an_error_at_the_start() -> None:
-    with pytest.raises(SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"):
-        await observed_cluster.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions())
+    with pytest.raises(
+        opening.SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"
+    ):
+        await opening.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions())
 
 
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])
@@ -627,7 +629,7 @@ async def test_a_cluster_keeps_its_name_and_label_unless_the_user_chose_others(
 )
 async def test_what_can_pass_does_not_prevent_the_start(source: str, access: SourceOptions) -> None:
     settings = ClusterSettings(sources=(source, "etcd://127.0.0.1:10"))
-    assert len(await observed_cluster.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
+    assert len(await opening.open_clusters(settings, {"HELIOS_PASSWORD": "secret"}, access)) == 2
 
 
 def test_reload_keeps_the_alert_settings_if_the_file_has_a_mistake(tmp_path: Path) -> None:

@@ -7,7 +7,7 @@ import math
 import time
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final, Protocol
 
 import msgspec
 
@@ -17,17 +17,15 @@ from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.monitor.recorded import journal_of, notification_log_of
+from helios_desktop.core.system.tasks import Tasks
 from helios_gateway.backend import Watching
 from helios_gateway.readiness import Check, ClusterReadiness
 from helios_gateway.recorder.checks import why_not_observing
 from helios_gateway.recorder.nats.division import WATCHERS, Standing
-from helios_gateway.recorder.nats.recordings import HOUR_NS, is_complete
+from helios_gateway.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
 from helios_gateway.recorder.nats.shared_alerts import SharedAlerts, is_finished
-from helios_gateway.recorder.nats.storage import FAILURES, shared_name, unpack
+from helios_gateway.recorder.nats.storage import FAILURES, Bucket, shared_name, unpack
 from helios_gateway.recorder.observed_cluster import ObservedCluster
-
-if TYPE_CHECKING:
-    from helios_gateway.recorder.nats.fleet import Fleet
 
 WARM_S: Final = 15.0
 """Some rules need this long to find a fault. A successor watches beside its predecessor meanwhile."""
@@ -44,10 +42,30 @@ _decoder: Final = msgspec.json.Decoder(dict[str, str | bool | list[_Row | list[_
 _log = logging.getLogger(__name__)
 
 
+class FleetView(Protocol):
+    """What a cluster needs of `Fleet`."""
+
+    problem: str
+    is_starting: bool
+    alerts: Bucket
+    recordings: SharedRecordings
+    active: set["SharedCluster"]
+    tasks: Tasks
+
+    async def run(self) -> None:
+        """Watch this recorder's share."""
+
+    def other_watchers(self, cluster: str) -> list[str]:
+        """Return the other recorders that watch a cluster."""
+
+    async def ask(self, recorder: str, subject: str, cluster: str, timeout_s: float) -> bytes:
+        """Return another recorder's response."""
+
+
 class SharedCluster(ObservedCluster):
     """`Fleet` sets `is_assigned` and `has_lease`, and calls `reconcile`. `key` is the cluster's name in NATS."""
 
-    def __init__(self, config: ClusterConfig, settings: SettingsFile, fleet: "Fleet") -> None:
+    def __init__(self, config: ClusterConfig, settings: SettingsFile, fleet: FleetView) -> None:
         super().__init__(config, settings)
         self.key = shared_name(config.name)
         self.journal = journal_of(config, journal_folder())
@@ -115,14 +133,15 @@ class SharedCluster(ObservedCluster):
         readiness = super().readiness()
         return dataclasses.replace(readiness, checks={**readiness.checks, Check.SHARING: self._fleet.problem})
 
-    def overview(self) -> dict[str, Any] | None:
+    def overview(self) -> dict[str, Any]:
         """Return what the web page shows. For the cluster of others, that is their response to the previous call."""
         if not self.is_mine:
             if not self._runs("overview"):
                 self._tasks["overview"] = self._fleet.tasks.start(self._ask_for_overview())
             if time.monotonic() - self._described_s < _OVERVIEW_S:
                 return dict(self._description)
-        return super().overview()
+        now_ns = time.time_ns()
+        return super().overview() or self._overview.describe(ClusterState(now_ns=now_ns), now_ns) | {"is_reading": True}
 
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
         """Write what any recorder has of that time to a new file. Return False if that is nothing. Raises OSError."""
