@@ -52,6 +52,11 @@ class _Recorder(ServerProcess):
         return sum(clusters._Recording(self.pid, self._folder / "helios-desktop" / "journals").observations())
 
 
+async def _observations(recorders: Sequence[_Recorder]) -> int:
+    """Count in a thread, because this loop serves the metrics."""
+    return await asyncio.to_thread(lambda: sum(recorder.observations() for recorder in recorders))
+
+
 async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profiles, checks: int) -> list[Share]:
     """Return the shares once they were right in so many checks in a row: a recorder that starts late moves clusters."""
     right, deadline_s = 0, time.monotonic() + _MAX_START_S
@@ -78,10 +83,10 @@ async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) ->
             process.start()
         shares = await _wait_until_divided(recorders, profiles, checks)
         pids = [recorder.pid for recorder in recorders]
-        since_s, before = time.monotonic(), sum(recorder.observations() for recorder in recorders)
+        since_s, before = time.monotonic(), await _observations(recorders)
         nats_cpu, *cpu = await clusters._per_cent_of_a_core([nats.pid, *pids], seconds)
         due = 2 * len(profiles) * (1 + clusters._POLLS_PER_S / _PERIOD_S) * (time.monotonic() - since_s)
-        recorded = sum(recorder.observations() for recorder in recorders) - before
+        recorded = await _observations(recorders) - before
         return _Cost(cpu, shares, mean(map(resident_mib, pids)), nats_cpu, 100 * recorded / due)
 
 

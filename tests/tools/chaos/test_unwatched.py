@@ -1,9 +1,16 @@
 """The chaos tool finds a cluster that nobody watched, or that is badly divided."""
 
+from contextlib import closing
+from pathlib import Path
+
 import pytest
 
+from helios_desktop.core.journal.chunk import PUT_CHUNK, ChunkBuilder, line_of
+from helios_desktop.core.journal.database import open_journal
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import NS
 from tests.e2e.nats.shares import Share, division_errors
-from tests.tools.chaos.unwatched import Period, longest_unwatched_s
+from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, Period, longest_unwatched_s, response_times
 
 
 @pytest.mark.parametrize(
@@ -18,6 +25,15 @@ from tests.tools.chaos.unwatched import Period, longest_unwatched_s
 )
 def test_longest_pause(times_s: list[float], excused: list[Period], expected_s: float) -> None:
     assert longest_unwatched_s(times_s, (10, 40), excused) == expected_s
+
+
+def test_only_responses_count_and_the_error_of_a_clock_is_removed(tmp_path: Path) -> None:
+    chunk, path = ChunkBuilder(1, 1), tmp_path / "a.journal"
+    for at_s, kind in ((910, Kind.REST), (920, Kind.TICK), (930 + CLOCK_ERROR_HOURS * 3_600, Kind.REST)):
+        chunk.add(line_of(Observation("n1", 1, at_s * NS, kind)))
+    with closing(open_journal(path)) as journal, journal:
+        journal.execute(PUT_CHUNK, chunk.row())
+    assert list(response_times(path, wall_s=1_000, monotonic_s=100)) == [10, 30]
 
 
 def test_cluster_needs_two_watchers_and_one_lease_holder() -> None:
