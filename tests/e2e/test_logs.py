@@ -46,7 +46,7 @@ def test_hostile_warning_is_saved_and_shown_as_text(shell: Shell, tmp_path: Path
     shell.run("trim", str(log), "--out", str(saved))
     said = shell.run("incidents", str(saved)).stderr
     assert "warnings, but no incidents" in said
-    assert "n1 warn: odd <script> [2J: its cause (1 time, " in said
+    assert "n1 warn: odd <script> [2J: its cause (once, " in said
     shell.run("report", str(saved), "--out", str(report))
     assert "odd &lt;script&gt; [2J: its cause" in report.read_text()
 

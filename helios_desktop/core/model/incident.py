@@ -471,8 +471,8 @@ class Incident(Struct, frozen=True, gc=False, kw_only=True):
         among = outage.among(self.outage_count)
         if not (self.is_logged and outage.is_leaderless):
             return what, outage.phrase + among
-        if all(fault.cause == "no_leader" for fault in self.faults):
-            return outage.leaderless_phrase + among, ""
+        if all(fault.cause in {"no_leader", "no_quorum_logged"} for fault in self.faults):
+            return "; ".join(filter(None, (outage.leaderless_phrase + among, self.main.detail))), ""
         return what, outage.leaderless_phrase + among
 
     def record(self) -> dict[str, object]:

@@ -9,7 +9,7 @@ from helios_desktop.core.model.formatting import count_text, duration_text
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.system.terminal import printable
 
-WARNINGS_TITLE: Final = "Warnings and errors that no incident explains"
+WARNINGS_TITLE: Final = "Last errors, and warnings that no incident explains"
 WARNING_COLUMNS: Final = ("Member", "Level", "Count", "Worst", "First", "Last", "Message")
 MAX_WARNINGS: Final = 100
 _Amount = Annotated[int, msgspec.Meta(ge=0, le=2**62)]
@@ -38,8 +38,9 @@ class LogWarning(msgspec.Struct, frozen=True, gc=False):
 
     def line(self, time_text: Callable[[int], str]) -> str:
         """Return the same on one line."""
-        member, level, _count, worst, first, last, message = self.cells(time_text)
-        facts = count_text(self.count, "time"), worst and f"up to {worst}", " to ".join(dict.fromkeys((first, last)))
+        member, level, count, worst, first, last, message = self.cells(time_text)
+        times = "once" if self.count == 1 else f"{count} times"
+        facts = times, worst and f"up to {worst}", " to ".join(dict.fromkeys((first, last)))
         return f"{member} {level}: {message} ({', '.join(filter(None, facts))})"
 
 

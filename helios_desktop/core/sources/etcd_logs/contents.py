@@ -36,7 +36,7 @@ def read_contents(paths: Sequence[Path], on_progress: OnProgress) -> FileContent
     names = members_text([member.name for member in history.members if member.covered])
     remarks = (
         *_file_remarks(files),
-        *_missing_members(history),
+        *_missing_members(history, others),
         *history.remarks,
         *map(_other_cluster, others[:_MAX_FILE_REMARKS]),
     )
@@ -57,7 +57,7 @@ def contents_since(files: Sequence[LogFile], known: Mapping[str, str], since_ns:
     )
     observations = _until_now(observations_of(_since(history, since_ns)), since_ns, time.time_ns())
     in_utc = partial(date_time_text, zone=UTC, with_zone=True)
-    warnings = (f"No incident explains: {row.line(in_utc)}" for row in history.warnings if row.last_ns >= since_ns)
+    warnings = (f"In the logs: {row.line(in_utc)}" for row in history.warnings if row.last_ns >= since_ns)
     return FileContents("", observations, (*_file_remarks(files), *history.remarks, *warnings))
 
 
@@ -114,19 +114,22 @@ def _file_remarks(files: Sequence[LogFile]) -> Iterator[str]:
     if others := list(dict.fromkeys(file.name for file in files if not file.remark and file.name not in logs)):
         what = "it is not an etcd log" if len(others) == 1 else "they are not etcd logs"
         yield f"Skipped {members_text(others)}: {what}."
-    remarks = [
-        f"{file.name}: {file.remark}" if file.name in logs else f"Skipped {file.name}. {file.remark}"
-        for file in files
-        if file.remark
-    ]
-    remarks = list(dict.fromkeys(remarks))
+    names: dict[tuple[str, str], dict[str, None]] = {}
+    for file in files:
+        names.setdefault(("{}: {}" if file.name in logs else "Skipped {}. {}", file.remark), {})[file.name] = None
+    remarks = [form.format(_each_of([*own]), remark) for (form, remark), own in names.items() if remark]
     yield from remarks[:_MAX_FILE_REMARKS]
     if more := len(remarks[_MAX_FILE_REMARKS:]):
-        yield f"Not listed: {plural(more, 'more file')} with a remark."
+        yield f"Not listed: {plural(more, 'more remark')} about files."
 
 
-def _missing_members(history: LogHistory) -> Iterator[str]:
-    if names := [member.name for member in history.members if not member.covered]:
+def _each_of(names: Sequence[str]) -> str:
+    return f"{names[0]} (likewise {members_text(names[1:])})" if names[1:] else names[0]
+
+
+def _missing_members(history: LogHistory, others: Sequence[LogHistory]) -> Iterator[str]:
+    left_out = {member.member_id for other in others for member in other.members if member.covered}
+    if names := [member.name for member in history.members if not member.covered and member.member_id not in left_out]:
         yield f"There is no log of {members_text(names)}. Add the logs of all members to identify more causes."
 
 

@@ -43,3 +43,13 @@ def test_member_ids_in_a_quoted_line_have_their_names(tmp_path: Path) -> None:
     quotes = " ".join(line.quote for story in stories(tmp_path) for line in story.evidence)
     assert re.search(r"\b[0-9a-f]{15,16} \[\w+\]", quotes)
     assert not re.search(r"(?:member|peer)-id=[0-9a-f]{15,16} (?!\[)", quotes)
+
+
+def test_remarks_neither_repeat_nor_contradict_each_other(tmp_path: Path) -> None:
+    for own, peer in ("ab", "ba"):
+        messages = f"starting member {own}1 in cluster {own}2", f"peer {peer}1 became active"
+        (tmp_path / own).write_text(
+            "".join(f"2026-01-01 00:00:00.000000 I | etcdserver: {text}\n" for text in messages)
+        )
+    said = " ".join(read_contents([tmp_path], lambda _done, _total: None).remarks)
+    assert [said.count(text) for text in ("old text format", "Left out", "There is no log")] == [1, 1, 0]

@@ -217,3 +217,8 @@ def test_how_a_process_ended_is_said_only_of_that_member() -> None:
     assert summaries(history(faults=[killed])) == ["b was stopped for 20 s (killed or crashed)"]
     (both,) = summaries(history(faults=[killed, fault("stopped", "c", 100, 120)]))
     assert both == "b and c were stopped for 20 s"
+
+
+def test_unproved_outage_without_a_cause_is_said_once() -> None:
+    (text,) = summaries(history(outages=[outage(100, 120, is_proved=False)]))
+    assert text.count("no leader") == 1

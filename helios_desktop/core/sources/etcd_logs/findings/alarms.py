@@ -86,9 +86,8 @@ def find_alarms(members: Sequence[MemberLines]) -> Iterator[tuple[LoggedFault, L
             elif episode.has_faded(next_ns):
                 until_ns, ended_ns = last_ns, (last_ns, next_ns)
                 text += " The log does not say when that was."
-            lines = (episode.first, episode.disarmed or episode.last)[
-                : 1 + ((episode.disarmed or episode.last) is not episode.first)
-            ]
+            last = episode.disarmed or episode.last
+            lines = (last,) if last is episode.first else (episode.first, last)
             fault = LoggedFault(
                 alarm.cause,
                 (),

@@ -6,6 +6,7 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.parse.line import LogLine
+from helios_desktop.core.sources.etcd_logs.parse.messages import FATAL_LEVELS
 
 STARTING: Final = "starting an etcd server"
 _READY: Final = frozenset({"published local member to cluster through raft", "ready to serve client requests"})
@@ -16,7 +17,6 @@ _LAST_WORDS: Final = _START_ERRORS | {"server error"}
 """After these, the process ends, whatever their level."""
 _BAD_ADDRESS: Final = "unexpected fault address"
 """The database is mapped into memory, so a file that is too short leads to this. So can a bug."""
-_FATAL_LEVELS: Final = frozenset({"fatal", "panic"})
 _PEER_FIELDS: Final = ("remote-peer-id", "remote-member-id")
 _YOUNG_NS: Final = 3 * NS
 """A process that has logged for less time may be about to fail like the one before it."""
@@ -101,7 +101,7 @@ def split_by_process(lines: Sequence[LogLine]) -> Iterator[Sequence[LogLine]]:
         if number > first and (line.msg == STARTING or (is_past_start and line.msg in _START_ERRORS)):
             yield lines[first:number]
             first, is_past_start = number, False
-        is_past_start |= line.msg in _READY or line.level in _FATAL_LEVELS
+        is_past_start |= line.msg in _READY or line.level in FATAL_LEVELS
     if lines:
         yield lines[first:]
 
@@ -114,7 +114,7 @@ def find_ready(process: Sequence[LogLine]) -> LogLine | None:
 def find_failure(process: Sequence[LogLine]) -> StartFailure | None:
     """Return why a process has failed; None if its lines do not show that."""
     has_joined = find_ready(process) is not None
-    fatal = [line for line in process if line.level in _FATAL_LEVELS or line.msg in _LAST_WORDS]
+    fatal = [line for line in process if line.level in FATAL_LEVELS or line.msg in _LAST_WORDS]
     is_starting = not has_joined and (process[0].msg == STARTING or any(line.msg in _START_ERRORS for line in fatal))
     for cause, pattern, meaning in _FATAL_REASONS:
         for line in fatal:
@@ -130,7 +130,7 @@ def is_outlived(failure: StartFailure, process: Sequence[LogLine]) -> bool:
     """Return whether the member worked after a fatal error. Then the start of its next process is missing."""
     last = failure.lines[0]
     later = (line for line in process if line.at_ns > last.at_ns + _YOUNG_NS and line.level == "info")
-    return last.level in _FATAL_LEVELS and any(not line.msg.startswith("server has ") for line in later)
+    return last.level in FATAL_LEVELS and any(not line.msg.startswith("server has ") for line in later)
 
 
 def last_failure(lines: Sequence[LogLine]) -> tuple[StartFailure | None, Sequence[LogLine]]:

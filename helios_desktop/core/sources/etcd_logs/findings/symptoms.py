@@ -27,7 +27,7 @@ from helios_desktop.core.sources.etcd_logs.findings.starts import (
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault
 from helios_desktop.core.sources.etcd_logs.parse.line import LogLine
 from helios_desktop.core.sources.etcd_logs.parse.messages import duration_ns
-from helios_desktop.core.sources.etcd_logs.timeline.leaders import FaultTimes
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import FaultTimes, in_series
 
 Lines = Sequence[LogLine]
 
@@ -67,26 +67,16 @@ class MemberLines:
         lines: Lines,
         text: str,
         *,
+        detail: str,
         worst: LogLine | None = None,
         pause_ns: int = _PAUSE_NS,
-        is_probable: bool = False,
-        detail: str = "",
         value: float | None = None,
     ) -> LoggedFault:
         """Return a fault that lasts as long as its lines. It is not over if the logs end within `pause_ns`."""
         last_ns = max(line.last_ns for line in lines)
         shown = {(line.file, line.number): line for line in (worst or lines[0], lines[0], lines[-1])}
-        return LoggedFault(
-            cause,
-            (self.name,),
-            min(map(_start_of_ns, lines)),
-            last_ns if self.end_ns - last_ns >= pause_ns else None,
-            text,
-            tuple(shown.values()),
-            is_probable=is_probable,
-            detail=detail,
-            value=value,
-        )
+        span = min(map(_start_of_ns, lines)), last_ns if self.end_ns - last_ns >= pause_ns else None
+        return LoggedFault(cause, (self.name,), *span, text, tuple(shown.values()), detail=detail, value=value)
 
 
 def find_signs(members: Sequence[MemberLines], names: Mapping[str, str]) -> list[LoggedFault]:
@@ -113,17 +103,14 @@ def _start_of_ns(line: LogLine) -> int:
     return min(line.first_ns, line.at_ns - _time_taken_ns(line))
 
 
-def _in_bursts(lines: Iterable[LogLine], pause_ns: int) -> list[list[LogLine]]:
+def _in_bursts(lines: Iterable[LogLine], pause_ns: int) -> Iterator[Lines]:
     """Return the lines in groups, between which there is a longer pause."""
-    bursts: list[list[LogLine]] = []
-    for merged in lines:
-        # In a very long log, one line stands for those of minutes or hours. If they were rare, they were no burst.
-        is_sparse = merged.last_ns - merged.first_ns > pause_ns * (merged.count - 1)
-        line = replace(merged, count=1, span_ns=None) if is_sparse else merged
-        if not bursts or _start_of_ns(line) - bursts[-1][-1].last_ns > pause_ns:
-            bursts.append([])
-        bursts[-1].append(line)
-    return bursts
+    # In a very long log, one line stands for those of minutes or hours. If they were rare, they were no burst.
+    dense = (
+        replace(line, count=1, span_ns=None) if line.last_ns - line.first_ns > pause_ns * (line.count - 1) else line
+        for line in lines
+    )
+    return in_series(dense, lambda line, following: _start_of_ns(following) - line.last_ns <= pause_ns)
 
 
 def _count_per_minute(line: LogLine) -> int:
@@ -184,17 +171,8 @@ def _slow_syncs(member: MemberLines, elections: Sequence[int]) -> Iterator[Logge
             yield member.fault("disk_hangs", burst, text, worst=worst, pause_ns=0, detail=took, value=value)
         elif count > 2 or has_election or took_ns >= _HUNG_NS:
             text = f"The disk of {member.name} is slow: {count_text(count, 'WAL fsync')} of up to {took}."
-            is_probable, detail = count == 1 and not has_run, f"WAL fsync {took}"
-            yield member.fault(
-                "slow_disk",
-                burst,
-                text,
-                worst=worst,
-                pause_ns=3 * NS,
-                is_probable=is_probable,
-                detail=detail,
-                value=value,
-            )
+            fault = member.fault("slow_disk", burst, text, worst=worst, pause_ns=3 * NS, detail=f"WAL fsync {took}")
+            yield replace(fault, is_probable=count == 1 and not has_run, value=value)
 
 
 def _defragmentations(member: MemberLines) -> Iterator[LoggedFault]:

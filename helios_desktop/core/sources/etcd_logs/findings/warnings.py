@@ -12,14 +12,15 @@ from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LogHistory
 from helios_desktop.core.sources.etcd_logs.parse.line import Burst, LogFile
+from helios_desktop.core.sources.etcd_logs.parse.messages import FATAL_LEVELS
 from helios_desktop.core.sources.etcd_logs.parse.tally import merged, similar
 from helios_desktop.core.sources.etcd_logs.timeline.identities import ClusterLogs, Span, merge_spans
+from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER
 from helios_desktop.core.sources.log_warnings import MAX_WARNINGS, LogWarning
 
 _MARGIN_NS: Final = 10 * NS
 """Probes and timeouts report a fault this late, and its beginning can be as uncertain."""
 _LAST_ERROR_S: Final = 60
-_NEVER: Final = 2**63
 _EXPLANATIONS: Final = tuple(
     (re.compile(pattern), frozenset(causes.split()))
     for pattern, causes in (
@@ -52,7 +53,7 @@ _EXPLANATIONS: Final = tuple(
 def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[LogFile]) -> LogHistory:
     """Return the history with its warnings. A fault explains only its known effects, on its members, in its time."""
     bursts = sorted(_attributed(cluster, files), key=lambda burst: burst.last_s)
-    errors = [burst for burst in bursts if burst.level != "warn" and not burst.peer]
+    errors = [burst for burst in bursts if burst.level in FATAL_LEVELS or (burst.level != "warn" and not burst.peer)]
     faults = tuple(_with_refusals(_with_last_error(fault, errors), bursts) for fault in history.faults)
     leaderless = [
         LoggedFault("no_leader", (), outage.began_ns[0], outage.ended_ns[1] if outage.ended_ns else None, "", ())
@@ -63,7 +64,7 @@ def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[Log
     @cache
     def explained(causes: frozenset[str], member: str, peer: str) -> list[Span]:
         spans = (
-            (fault.since_ns - _MARGIN_NS, (fault.until_ns or _NEVER) + _MARGIN_NS)
+            (fault.since_ns - _MARGIN_NS, (fault.until_ns or NEVER) + _MARGIN_NS)
             for fault in (*faults, *leaderless)
             if (fault.cause in causes or (fault.is_lost and "lost" in causes))
             and (not fault.members or member in fault.members or peer in fault.members)
@@ -73,7 +74,7 @@ def with_warnings(history: LogHistory, cluster: ClusterLogs, files: Sequence[Log
     def is_listed(burst: Burst) -> bool:
         causes = next((causes for pattern, causes in _EXPLANATIONS if pattern.search(burst.text)), frozenset[str]())
         spans = explained(causes, burst.member, burst.peer)
-        index = bisect_right(spans, (burst.first_s * NS, _NEVER))
+        index = bisect_right(spans, (burst.first_s * NS, NEVER))
         return burst.is_last or not index or spans[index - 1][1] < burst.last_s * NS
 
     return replace(history, faults=faults, warnings=tuple(map(_row, similar(filter(is_listed, bursts), MAX_WARNINGS))))
@@ -124,7 +125,7 @@ def _with_refusals(fault: LoggedFault, bursts: Sequence[Burst]) -> LoggedFault:
     """Add to a missing quorum which peers refused connections meanwhile."""
     if fault.cause != "no_quorum_logged":
         return fault
-    during = (burst for burst in bursts if fault.since_ns <= burst.last_s * NS <= (fault.until_ns or _NEVER))
+    during = (burst for burst in bursts if fault.since_ns <= burst.last_s * NS <= (fault.until_ns or NEVER))
     if not (peers := sorted({burst.peer for burst in during if burst.peer and "connection refused" in burst.text})):
         return fault
     detail = f"{members_text(peers)} refused connections"
@@ -134,7 +135,7 @@ def _with_refusals(fault: LoggedFault, bursts: Sequence[Burst]) -> LoggedFault:
 def _row(bursts: Sequence[Burst]) -> LogWarning:
     whole = merged(bursts)
     text = replace(whole, message=f"{whole.message} (peer {whole.peer})").text if whole.peer else whole.text
-    if any(burst.is_last for burst in bursts):
+    if whole.level in FATAL_LEVELS or any(burst.is_last for burst in bursts):
         text = f"last error before it stopped: {text}"
     first_ns, last_ns = (round(at_s * 1e6) * 1000 for at_s in (whole.first_s, whole.last_s))
     return LogWarning(whole.member, whole.level, text, whole.count, first_ns, last_ns, whole.worst_ns)

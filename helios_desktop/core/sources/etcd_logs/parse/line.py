@@ -14,8 +14,7 @@ class LogLine(Struct, frozen=True, gc=False, omit_defaults=True):
                   of Go's runtime has the level "panic" and its first line as `msg` ("panic: …"). If the envelope
                   of such a line has no time, it has that of the line before
     fields:       those that `messages.py` lists. Lists are joined with commas; booleans are "true" or "false". Of a
-                  request, only `operation` and `key` (a prefix) are left; of a response, `response size` and
-                  `response count`
+                  request, only `key` (a prefix) is left; of a response, `response size`
     count:        how many similar lines it stands for, as the worst of them, or else the first. They are from one
                   second, unless the log is very long
     span_ns:      the times of the first and the last of these lines; None if `count` is 1

@@ -12,7 +12,8 @@ Fields = Mapping[str, Any]
 Rank = Callable[[Fields], tuple[object, float]]
 """Returns what lines must have in common to be merged, and how bad this one is."""
 
-SEVERE: Final = frozenset({"error", "dpanic", "panic", "fatal"})
+FATAL_LEVELS: Final = frozenset({"panic", "fatal"})
+SEVERE: Final = FATAL_LEVELS | {"error", "dpanic"}
 LARGE_RESPONSE_BYTES: Final = 1_000_000
 
 _UNIT_NS: Final = {"ns": 1, "µs": 1e3, "us": 1e3, "ms": 1e6, "s": 1e9, "m": 60e9, "h": 3600e9}
@@ -21,10 +22,7 @@ _DURATION: Final = re.compile(r"(\d{1,9}(?:\.\d{1,9})?)(ns|µs|us|ms|s|m|h)")
 
 def duration_ns(text: object) -> int:
     """Return a duration in Go's notation, such as "1m2.5s", in nanoseconds; 0 if it is none."""
-    total = 0.0
-    for amount, unit in _DURATION.findall(str(text)[:40]):
-        total += float(amount) * _UNIT_NS[unit]
-    return round(total)
+    return round(sum(float(amount) * _UNIT_NS[unit] for amount, unit in _DURATION.findall(str(text)[:40])))
 
 
 def rough_duration_ns(duration: Any) -> float:

@@ -26,7 +26,7 @@ from helios_desktop.core.sources.etcd_logs.parse.envelopes import (
 )
 from helios_desktop.core.sources.etcd_logs.parse.exports import NO_END, split
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
-from helios_desktop.core.sources.etcd_logs.parse.messages import Fields, LineKind, kind_of, known_kind
+from helios_desktop.core.sources.etcd_logs.parse.messages import FATAL_LEVELS, Fields, LineKind, kind_of, known_kind
 from helios_desktop.core.sources.etcd_logs.parse.redaction import kept_fields, safe_text, scrubbed
 from helios_desktop.core.sources.etcd_logs.parse.tally import Tally
 from helios_desktop.core.sources.etcd_logs.parse.text_formats import (
@@ -62,17 +62,8 @@ _WHOLE_SECONDS: Final = "Its elections have only whole seconds, so they may have
 _decode: Final = msgspec.json.Decoder(dict[str, Any]).decode
 _POD: Final = re.compile(r"(?:^|/)[a-z0-9-]+_([a-z0-9.-]+)_[0-9a-f-]{32,36}/[^/]+/\d+\.log[^/]*$")
 _CALLER: Final = re.compile(r"(?:etcdserver|etcdmain|rafthttp|mvcc|v3rpc|v3compactor|traceutil)/|embed/config")
-_AMBIGUOUS: Final = frozenset(
-    {
-        "server error",
-        "request stats",
-        "rejected connection",
-        "repaired",
-        "added member",
-        "removed member",
-        "updated member",
-    }
-)
+_AMBIGUOUS: Final = re.compile("server error|request stats|rejected connection|repaired|(added|removed|updated) member")
+_RAFT_ID: Final = re.compile(r"^[0-9a-f]{12,16}(?= )")
 _CRASH: Final = re.compile(CRASH)
 _END_OF_JSON: Final = re.compile(r'(?!\{)(?=.*":).*\}$')
 _RUNS_ETCD: Final = re.compile(r"(?i)etcd|k3s|rke2|k0s|^(?:docker|podman)")
@@ -92,6 +83,7 @@ class _Writer:
     windows:     per flood, the seconds that one line stands for, if they are more than one
     is_on_copy:  it runs on a copy of the data. At each start, k3s and RKE2 force a new cluster on one, just to read it
     undated:     the number, the envelope's time and the fields of its first lines, while no line has had a year
+    crash:       the number, the time and the text of a crash, while its stack trace can still show another program
     """
 
     is_etcd: bool = False
@@ -106,6 +98,10 @@ class _Writer:
     remarks: set[str] = field(default_factory=set)
     tally: Tally = field(default_factory=Tally)
     undated: list[tuple[int, str, Fields]] = field(default_factory=list)
+    crash: tuple[int, float, str] | None = None
+
+    def member_ids(self) -> set[object]:
+        return {line.fields.get("local-member-id") or "".join(_RAFT_ID.findall(line.msg)) for line in self.lines} - {""}
 
 
 @dataclass(slots=True)
@@ -172,19 +168,23 @@ class _Parser:
                 self._read_text(origin, stamp, text)
         for writer in self._writers.values():
             self._add_undated(writer)
+            self._add_crash(writer)
         self._end_floods()
         self._unreadable += len(unwrapper.split)
         return self._files(remarks) or [self._refusal(remarks - {_REVERSED}, sample, is_export=unwrapper.is_export)]
 
     def _files(self, remarks: set[str]) -> list[LogFile]:
         writers = {origin: writer for origin, writer in self._writers.items() if writer.is_etcd}
-        # etcd can run under any name, but then it has more than a few lines, and more than any that is named etcd.
         named = {origin: writers[origin].total for origin in writers if all(map(_RUNS_ETCD.search, origin.programs))}
         if named.get(Origin()) == 1 < len(named):  # a line has lost its envelope, as the first one of a cut file can
             self._unreadable += writers.pop(Origin()).total
         other_lines = self._number - sum(writer.total for writer in writers.values())
+        # etcd can run under any name. Then it has more than a few lines, and is another member or has most lines.
         quoted = max([min(_MAX_QUOTED, other_lines), *named.values()])
-        if others := [origin for origin in writers.keys() - named.keys() if writers[origin].total <= quoted]:
+        known = {member for origin in named for member in self._writers[origin].member_ids()}
+        short = {origin: writer for origin, writer in writers.items() if origin not in named and writer.total <= quoted}
+        others = [key for key, writer in short.items() if writer.total <= _MAX_QUOTED or writer.member_ids() <= known]
+        if others:
             remarks.add(f"Lines from {_programs(others)} only seem to quote etcd. To use them, open them on their own.")
         pod = "".join(_POD.findall(self._name))
         files = [
@@ -241,15 +241,18 @@ class _Parser:
         message, level = fields["msg"], fields["level"]
         if not (_FIRST_S < at_s < _LAST_S and isinstance(message, str) and isinstance(level, str)):
             raise ValueError
+        self._add_crash(writer)
         kind = kind_of(message, level)
         if kind is None and message == "retrying of unary invoker failed":
             return  # etcd's client writes that, for example in the API server of k3s
+        if "main.main" in (stack := str(fields.get("stacktrace", ""))) and not _RUNS_ETCD.search(stack):
+            return  # another program uses the same logger
         if not writer.is_etcd:
             writer.is_etcd = _is_etcd(message, str(fields.get("caller")))
         second = int(at_s)
         if message == "starting an etcd server":
             writer.is_on_copy = str(fields.get("data-dir")).endswith("/etcd-tmp")
-        if kind is None or (writer.is_on_copy and level not in {"fatal", "panic"}):
+        if kind is None or (writer.is_on_copy and level not in FATAL_LEVELS):
             pass
         elif kind.rank is None or length > _MAX_FLOOD_LINE:
             if kind.rank is None:
@@ -370,18 +373,36 @@ class _Parser:
 
     def _read_about(self, origin: Origin, program: str, stamp: str, text: str) -> None:
         """Keep the first line of a crash, and what systemd or the kernel says about the end of etcd's process."""
+        writer = self._writers.get(origin)
         if _CRASH.match(text):
-            level, writer = "panic", self._writers.get(origin)
+            level = "panic"
         elif program in {"systemd", "kernel", ""} and (found := _UNIT.match(text) or _OUT_OF_MEMORY.match(text)):
             level, text = "systemd", text if found.re is _UNIT else found[0]
             writer = self._writer_named(origin, found[1])
         else:
+            if writer and (program or _RUNS_ETCD.search(text)):
+                self._add_crash(writer)
+            elif writer and text.lstrip().startswith(("main.", "created by main.")):
+                writer.crash = None  # the stack has reached a main package without passing through etcd
             return
         if writer:
+            self._add_crash(writer)
             self._add_undated(writer)  # a start can fail before Raft has written a line
         if writer and writer.is_etcd and _FIRST_S < (at_s := _time_s(writer, stamp)) < _LAST_S:
-            self._keep(writer, self._number, at_s, {"level": level, "msg": text})
-            writer.tally.add(self._number, at_s, {"level": level, "msg": text}, len(self._writers))
+            if level == "panic":
+                writer.crash = self._number, at_s, text
+            else:
+                self._keep(writer, self._number, at_s, {"level": level, "msg": text})
+                writer.tally.add(self._number, at_s, {"level": "warn", "msg": text}, len(self._writers))
+
+    def _add_crash(self, writer: _Writer) -> None:
+        if writer.crash:
+            (number, at_s, text), writer.crash = writer.crash, None
+            # Go's runtime repeats the message with which etcd has panicked.
+            if not any(line.level in FATAL_LEVELS and _ns(at_s - 1) <= line.at_ns for line in writer.lines[-1:]):
+                fields = {"level": "panic", "msg": text.removeprefix("panic: ")}
+                writer.tally.add(number, at_s, fields, len(self._writers))
+            self._keep(writer, number, at_s, {"level": "panic", "msg": text})
 
     def _writer_named(self, origin: Origin, name: str) -> _Writer | None:
         """Return the writer that a unit or process belongs to, if there is no doubt."""
@@ -398,7 +419,7 @@ def _programs(origins: Iterable[Origin]) -> str:
 
 def _is_etcd(message: str, caller: str) -> bool:
     """Return whether a line can only be etcd's. Many other programs have its format, and a few of its messages."""
-    return bool(_CALLER.match(caller)) or (known_kind(message) is not None and message not in _AMBIGUOUS)
+    return bool(_CALLER.match(caller)) or (known_kind(message) is not None and not _AMBIGUOUS.fullmatch(message))
 
 
 def _continues_start(writer: _Writer, line: LogLine) -> bool:

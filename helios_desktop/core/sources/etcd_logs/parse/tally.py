@@ -54,7 +54,7 @@ class Tally:
         else:
             error, own = str(fields.get("error") or ""), str(fields.get("local-member-id", ""))[:16]
             text = f"{message[:MAX_TEXT]}: {error[:MAX_TEXT]}"
-            if (level != "warn" and level not in SEVERE) or (level not in {"fatal", "panic"} and ROUTINE.match(text)):
+            if (level != "warn" and level not in SEVERE) or (level in {"warn", "error"} and ROUTINE.match(text)):
                 return
             peer, took = _value(fields, _PEERS, _PEER)[:16], _value(fields, _DURATIONS, _TOOK)
             key = level, own, peer, _NUMBER.sub("", text)
@@ -97,7 +97,7 @@ def similar(bursts: Iterable[Burst], limit: int) -> list[list[Burst]]:
         turns[key] = first.message == _OTHERS, places[key[0]], first.message not in MESSAGES, first.level == "warn"
     ordered = [groups[key] for key in sorted(groups, key=turns.__getitem__)]
     rest = [
-        replace(burst, message=_OTHERS, error="", member="", peer="")
+        replace(burst, level="warn", message=_OTHERS, error="", member="", peer="")
         for group in ordered[limit - 1 :]
         for burst in group
     ]

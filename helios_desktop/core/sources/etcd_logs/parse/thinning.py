@@ -9,10 +9,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.parse.line import LogLine
 from helios_desktop.core.sources.etcd_logs.parse.messages import CAMPAIGN, ROLE, LineKind, kind_of
 
-_SECOND_NS: Final = 1_000_000_000
 _OTHER: Final = LineKind()
 _Ranked = tuple[object, float, LogLine]
 
@@ -49,14 +49,14 @@ def thinned(logs: Sequence[Sequence[LogLine]], limit: int) -> list[tuple[list[Lo
             else:
                 windows[kind], groups = _grouped(ranked, share)
                 kept += map(_merged, groups)
-        results.append((sorted(kept, key=_number), windows))
+        results.append((sorted(kept, key=lambda line: line.number), windows))
     return results
 
 
 def _by_kind(lines: Sequence[LogLine]) -> dict[LineKind, list[_Ranked]]:
     kinds: dict[LineKind, list[_Ranked]] = defaultdict(list)
     roles = 0
-    for line in sorted(lines, key=_number):
+    for line in sorted(lines, key=lambda line: line.number):
         kind = kind_of(line.msg, line.level) or _OTHER
         roles += kind is ROLE
         if kind is CAMPAIGN:
@@ -72,22 +72,18 @@ def _subject(line: LogLine) -> object:
     return line.msg, line.fields.get("peer-id"), line.fields.get("error")
 
 
-def _number(line: LogLine) -> int:
-    return line.number
-
-
 def _grouped(ranked: list[_Ranked], limit: int) -> tuple[int, Iterable[list[_Ranked]]]:
     """Return the shortest window in seconds that leaves at most `limit` groups of similar lines, and the groups."""
     if len({same for same, _, _ in ranked}) > limit // 2:
         ranked = [(None, badness, line) for _, badness, line in ranked]
     window = 1
-    slots = {(same, line.at_ns // _SECOND_NS) for same, _, line in ranked}
+    slots = {(same, line.at_ns // NS) for same, _, line in ranked}
     while len(slots) > limit:
         window *= 2
         slots = {(same, slot // 2) for same, slot in slots}
     groups: dict[object, list[_Ranked]] = defaultdict(list)
     for item in ranked:
-        groups[item[0], item[2].at_ns // _SECOND_NS // window].append(item)
+        groups[item[0], item[2].at_ns // NS // window].append(item)
     return window, groups.values()
 
 

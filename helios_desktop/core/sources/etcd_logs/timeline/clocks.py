@@ -82,7 +82,7 @@ def _delays(cluster: ClusterLogs, coarse: set[str]) -> _Delays:
 
 
 def _offset(delays: _Delays, member: str, other: str) -> tuple[int, int]:
-    """Return how far the clock of `other` is ahead of that of `one`, and by how much that can be wrong."""
+    """Return how far the clock of `other` is ahead of that of `member`, and by how much that can be wrong."""
     there, back = delays.get((member, other)), delays.get((other, member))
     if there and back:
         low_ns, high_ns = -min(back), min(there)

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from typing import Final
 
 from helios_desktop.core.sources.etcd_logs.parse.line import LogLine
-from helios_desktop.core.sources.etcd_logs.parse.messages import duration_ns
+from helios_desktop.core.sources.etcd_logs.parse.messages import FATAL_LEVELS, duration_ns
 
 
 class Says(Enum):
@@ -129,7 +129,7 @@ def read_entry(line: LogLine) -> LineEntry:
                 groups = found.groupdict()
                 peer, term = groups.get("peer", "").lstrip("0"), int(groups.get("term", 0))
                 return LineEntry(line.at_ns, line, says, own[1].lstrip("0"), peer, term)
-    says = Says.CRASH if line.level in {"fatal", "panic"} else _MESSAGES.get(line.msg, Says.OTHER)
+    says = Says.CRASH if line.level in FATAL_LEVELS else _MESSAGES.get(line.msg, Says.OTHER)
     peer = next((as_id(line.fields[name]) for name in _PEER_FIELDS if name in line.fields), "")
     return LineEntry(line.at_ns, line, says, as_id(line.fields.get("local-member-id")), peer)
 

@@ -79,3 +79,23 @@ def test_missing_quorum_names_the_peers_that_refuse_connections() -> None:
 def test_stored_time_that_cannot_be_shown_is_ignored() -> None:
     stored = '[{"member":"","level":"","message":"","count":1,"first_ns":1,"last_ns":%d,"worst_ns":0}]'
     assert [len(read_warnings({"warnings": stored % at_ns})) for at_ns in (1, 10**30)] == [1, 0]
+
+
+@pytest.mark.parametrize("logged", [[], [written("odd", 1, "panic")]])
+def test_panic_is_listed_once_as_the_last_error(logged: list[str]) -> None:
+    lines = written("starting an etcd server", 1), *logged, "panic: odd"
+    assert listed(*lines) == [("last error before it stopped: odd", 1, 0)]
+
+
+def test_panic_about_a_peer_is_the_last_error_of_the_stop() -> None:
+    (history,) = read_history([parsed(written(LEADER), written("odd", 9, "panic", {"peer-id": "b2"}), "panic: odd")])
+    assert history.faults[0].text.endswith("Its last error was: “odd”.")
+
+
+def test_fatal_line_with_the_stack_trace_of_another_program_is_not_listed() -> None:
+    assert listed(written("odd", 9, "fatal", {"stacktrace": "main.main\n\t/shop/main.go:1"})) == []
+
+
+def test_oom_kill_is_listed() -> None:
+    text = "Out of memory: Killed process 1 (etcd)"
+    assert listed(text) == [(text, 1, 0)]

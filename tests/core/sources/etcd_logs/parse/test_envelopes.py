@@ -236,3 +236,15 @@ def test_damaged_envelope_raises_nothing(form: str) -> None:
         at, damage = rng.randrange(len(whole)), rng.choice([*'"\\\n,{[', "\\ud800", "\\u001b", "[" * 2000])
         for file in read((whole[:at] + damage + whole[at + rng.randrange(3) :]).encode()):
             assert f"{file.host}{file.remark}{file.found}".isprintable()
+
+
+@pytest.mark.parametrize(("frame", "last"), [("shop/db.Open()", LEADER), ("go.etcd.io/bbolt.Open()", "panic: odd")])
+def test_stack_trace_shows_who_wrote_a_bare_panic(frame: str, last: str) -> None:
+    assert parsed(written(LEADER), "panic: odd", "goroutine 1 [running]:", frame, "main.main()").lines[-1].msg == last
+
+
+def test_member_whose_program_has_another_name_is_kept() -> None:
+    rows = merged(CASES[0])
+    for host in {row.host for row in rows}:
+        text = FORMS["syslog"]([row._replace(program="bash") if row.host == host else row for row in rows])
+        assert sum(file.total for file in read(text.encode())) == len(rows)
