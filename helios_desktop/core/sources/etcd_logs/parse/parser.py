@@ -100,7 +100,7 @@ class _Writer:
     undated: list[tuple[int, str, Fields]] = field(default_factory=list)
     crash: tuple[int, float, str] | None = None
 
-    def member_ids(self) -> set[object]:
+    def member_ids(self) -> set[str | int | float]:
         return {line.fields.get("local-member-id") or "".join(_RAFT_ID.findall(line.msg)) for line in self.lines} - {""}
 
 
@@ -243,10 +243,9 @@ class _Parser:
             raise ValueError
         self._add_crash(writer)
         kind = kind_of(message, level)
-        if kind is None and message == "retrying of unary invoker failed":
-            return  # etcd's client writes that, for example in the API server of k3s
-        if "main.main" in (stack := str(fields.get("stacktrace", ""))) and not _RUNS_ETCD.search(stack):
-            return  # another program uses the same logger
+        stack = str(fields.get("stacktrace", ""))
+        if message == "retrying of unary invoker failed" or ("main.main" in stack and not _RUNS_ETCD.search(stack)):
+            return  # etcd's client, as in the API server of k3s, or another program with the same logger
         if not writer.is_etcd:
             writer.is_etcd = _is_etcd(message, str(fields.get("caller")))
         second = int(at_s)
