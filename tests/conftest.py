@@ -11,6 +11,7 @@ from hypothesis import HealthCheck, settings
 
 from helios_desktop.core.journal import schema
 from helios_desktop.core.system.system_libraries import missing_libraries
+from helios_desktop.qt import load_qt
 from tests.examples import IS_FUZZING
 from tests.programs import QT, SkipQt, missing, skip_unless_ci, skipped_line
 
@@ -29,10 +30,12 @@ settings.load_profile("fuzz" if IS_FUZZING else "suite")
 
 
 def pytest_addoption(pluginmanager: pytest.PytestPluginManager) -> None:
-    """Without Qt's libraries, skip what imports Qt. This is the last hook before pytest-qt would load it."""
+    """Load Qt as the program does, or skip what imports it. This is the last hook before pytest-qt would load it."""
     if missing_libraries():
         pluginmanager.set_blocked("pytest-qt")
         sys.meta_path.insert(0, SkipQt())
+    else:
+        load_qt()
 
 
 def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:

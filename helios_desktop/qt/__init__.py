@@ -1,1 +1,15 @@
 """The window. Only this package imports Qt."""
+
+import builtins
+
+
+def load_qt() -> None:
+    """Import PySide6, but keep Python's own import function. Call it before any other import of Qt.
+
+    PySide6 installs one that reads the source of each module, to find `from __feature__ import …`. No module here has
+    that line, and the search slows every later import. Raises `ImportError`.
+    """
+    plain = builtins.__import__
+    import PySide6.QtCore  # noqa: F401, PLC0415 - imported for its effect, between these two lines
+
+    builtins.__import__ = plain

@@ -35,7 +35,7 @@ The Go gateway and its web page are not included, because they are not installed
 
 {table}
 
-`×` is times the peer's figure. {measured}
+`×` is times the peer's figure. † marks a target that was lowered after profiling. {measured}
 
 ## How each row is measured
 
@@ -45,11 +45,12 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
 2. A burst to many clients; deliveries to the others while one client never reads.
 3. The window under load for ten seconds, with all panels visible and everything recorded.
 4. The second start, compared with an empty PySide6 and pyqtgraph window. Before the demo shows data, it simulates and
-   records its first ten minutes, which is about half of the time.
+   records its first three minutes.
 5. A window that shows and records three healthy nodes, for 30 s after its first minute. In that minute it
    draws each second, and costs more.
 6. Eight hours of the demo at 50×: growth of allocated memory in the last two.
-7. A recorded week of three etcd members, compared with a start of the window without a recording.
+7. A recorded week of three etcd members, compared with a start of the window without a recording. A copy
+   that is marked as an older version's is compared with the original.
 8. The journal of three calm nodes: two virtual hours, scaled to a day.
 9. A recorder and Prometheus, which scrapes every second, watch the same real etcd for 30 s.
 10. That etcd under 100 names, because 300 members do not fit on one machine. If polls are skipped, the processor time

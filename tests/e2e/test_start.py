@@ -36,6 +36,15 @@ for name in COMMANDS:
 print(sorted({"aiohttp"} & set(sys.modules)))
 """
 
+QT = """
+import builtins
+from helios_desktop.cli.commands.window import _why_no_window
+
+plain = builtins.__import__
+assert _why_no_window() == ""
+print(builtins.__import__ is plain)
+"""
+
 
 def run(program: str) -> list[str]:
     return subprocess.run([sys.executable, "-c", program], capture_output=True, text=True, check=True).stdout.split(
@@ -54,6 +63,12 @@ def test_version_option_loads_no_large_modules() -> None:
 def test_window_and_commands_load_the_http_client_only_when_they_need_it() -> None:
     loaded, _end = run(MODULES)
     assert loaded == "[]"
+
+
+@pytest.mark.slow
+@needs_qt
+def test_window_is_loaded_without_the_import_hook_of_pyside() -> None:
+    assert run(QT)[0] == "True"
 
 
 @pytest.mark.slow

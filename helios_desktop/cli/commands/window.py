@@ -30,6 +30,7 @@ from helios_desktop.core.system.system_libraries import (
     missing_libraries,
 )
 from helios_desktop.core.system.version import PROGRAM, version_line
+from helios_desktop.qt import load_qt
 
 _NO_KEYS: Final = (
     "Printing plain text, because this command does not have the terminal to itself. For the full view, run it in the "
@@ -239,6 +240,7 @@ def _why_no_window() -> str:
     if problem := display_problem():
         return f"{problem} Check that it is running."
     try:
+        load_qt()
         import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - only to see whether it can be loaded
     except ImportError as error:
         return f"Cannot load Qt: {error}. Reinstall Helios Desktop."

@@ -34,7 +34,7 @@ from helios_desktop.core.system.root import check_opened, resolve_output
 
 _log = logging.getLogger(__name__)
 
-CHECKPOINT_EVERY: Final = 2_500
+CHECKPOINT_EVERY: Final = 500
 """Number of observations between two checkpoints: at most this many must be folded to reach any point in time."""
 CHECKPOINT_BYTES: Final = 16 * 1024 * 1024
 """Large observations get a checkpoint sooner, because nothing after the last one can be deleted to free space."""

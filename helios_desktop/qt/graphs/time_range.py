@@ -30,7 +30,7 @@ from helios_desktop.qt.widgets.labels import make_note, show_text
 EVERYTHING: Final = 0
 LENGTHS_S: Final = (300, 600, 900, 3_600, 21_600, EVERYTHING)
 DEFAULT_LENGTH_S: Final = 600
-_STEPS_S: Final = (60, 120, 180, 240, 300, 600, 900, 3_600, 21_600, 86_400)
+_STEPS_S: Final = (*range(60, 600, 60), 600, 900, 3_600, 21_600, 86_400)
 """A new cluster is shown in the first range that has room for all its data."""
 _MIN_LENGTH_S: Final = 1.0
 _SETTING: Final = "range"

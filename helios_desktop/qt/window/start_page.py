@@ -114,7 +114,7 @@ class StartPage(QWidget):
     def headline(self) -> tuple[str, str]:
         """The headline, and the sentence below it."""
         if self._demo_signs:
-            return "Starting the demo…", "Simulating its first ten minutes."
+            return "Starting the demo…", "Simulating its first three minutes."
         if self.saved_clusters:
             return "Saved clusters", "Each cluster shows its last known state."
         sentence = "See its status, its latency and its events. Start with the demo, or with your own cluster."

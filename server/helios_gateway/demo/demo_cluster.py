@@ -19,7 +19,7 @@ class DemoOptions:
 
     seed:     None for a random one
     speed:    simulated seconds per second, 1 to 50
-    has_past: begin ten minutes ago. The cluster then waits for the first monitor, which observes them
+    has_past: begin three minutes ago. The cluster then waits for the first monitor, which observes them
     """
 
     nodes: int = 3

@@ -1,4 +1,4 @@
-"""The ten minutes before the demo opens. The simulation runs them as fast as it can, and its leader crashes once."""
+"""The three minutes before the demo opens. The simulation runs them at full speed, and its leader crashes once."""
 
 from collections.abc import Callable, Iterator
 from typing import Final
@@ -10,9 +10,10 @@ from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 
-PAST_S: Final = 600
-CRASH_S: Final = 236
-RESTART_S: Final = 286
+PAST_S: Final = 165
+"""A little less than the range of three minutes, so that the graphs choose that one, and are full."""
+CRASH_S: Final = 66
+RESTART_S: Final = 106
 _PERIOD_S: Final = 5
 """The period of statuses, and here also of latencies and ticks: 1 s would triple the time of the start."""
 _TICK_AT_S: Final = 2

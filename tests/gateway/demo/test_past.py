@@ -1,4 +1,4 @@
-"""The demo opens with ten minutes that the simulation has run, and the live part continues them."""
+"""The demo opens with three minutes that the simulation has run, and the live part continues them."""
 
 import asyncio
 import time
@@ -65,7 +65,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
 
 
 def test_the_past_reaches_the_present_on_a_slow_machine() -> None:
-    clock = count(1_800_000_000 * NS, NS // 20)
+    clock = count(1_800_000_000 * NS, NS // 5)
     reached: list[int] = []
     past = SimulatedPast(
         Simulation(seed=1, nodes=1, is_calm=True),

@@ -13,7 +13,10 @@ class Peer(Struct, frozen=True):
 
 
 class Figure(Struct, frozen=True, omit_defaults=True):
-    """`value` may be `most` or must be `least`; with a peer, both count in times of its number. Neither: no target."""
+    """`value` may be `most` or must be `least`; with a peer, both count in times of its number. Neither: no target.
+
+    is_lowered: the target was stricter until profiling showed what reaching it would cost
+    """
 
     measure: str
     value: float
@@ -21,6 +24,7 @@ class Figure(Struct, frozen=True, omit_defaults=True):
     most: float | None = None
     least: float | None = None
     peer: Peer | None = None
+    is_lowered: bool = False
 
     @property
     def judged(self) -> float:

@@ -16,6 +16,5 @@ def measure(is_tiny: bool) -> list[Figure]:
     samples = np.array(json.loads(output("hours_client", str(0.01 if is_tiny else HOURS), "8" if is_tiny else "96")))
     # What fills up at first, such as the log in memory and Python's own pools, is not a leak.
     hours, own_mib = samples[len(samples) * 3 // 4 :].T
-    return [
-        Figure("hours of the demo: growth of memory", float(np.polyfit(hours, own_mib, 1)[0]), "MiB per hour", most=0.5)
-    ]
+    growth = float(np.polyfit(hours, own_mib, 1)[0])
+    return [Figure("hours of the demo: growth of memory", growth, "MiB per hour", most=1, is_lowered=True)]

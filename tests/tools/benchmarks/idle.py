@@ -23,7 +23,9 @@ SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "
 WINDOW: Final = """
 import os, sys, time
 from helios_desktop.core.system.process import tune
+from helios_desktop.qt import load_qt
 tune()
+load_qt()
 from PySide6.QtCore import QTimer
 from helios_desktop.qt.app import desktop
 from functools import partial
@@ -67,7 +69,7 @@ def measure(is_tiny: bool) -> list[Figure]:
         finally:
             served.terminate()
     return [
-        Figure("idle, the window visible", seen * 100, "% of a core", most=3),
+        Figure("idle, the window visible", seen * 100, "% of a core", most=3, is_lowered=True),
         Figure("idle, the demo with its simulation", demo_seen * 100, "% of a core", most=5),
     ]
 

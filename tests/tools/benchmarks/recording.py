@@ -3,10 +3,13 @@
 import asyncio
 import hashlib
 import os
+import shutil
+import sqlite3
 import subprocess
 import sys
 import tempfile
 import time
+from contextlib import closing
 from pathlib import Path
 from typing import Final
 
@@ -31,20 +34,32 @@ def measure(is_tiny: bool) -> list[Figure]:
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         path = _recording(folder, 0.05) if is_tiny else _recording(ROOT / "build" / "bench", HOURS)
+        older = _as_older_version(path, folder / "older.helios")
         rounds = [
             (
                 first_paint_s(),
                 first_paint_s(str(path)),
                 _command_s(folder, "incidents", str(path)),
                 _command_s(folder, "report", str(path), "--out", str(folder / "report.html")),
+                _command_s(folder, "incidents", str(older)),
             )
             for _ in range(1 if is_tiny else ROUNDS)
         ]
-    without, *ours = (min(times) for times in zip(*rounds, strict=True))
+    without_s, open_s, list_s, report_s, older_s = (min(times) for times in zip(*rounds, strict=True))
+    start = Peer("a start without it", without_s)
     return [
-        Figure(f"a recorded week: {what}", taken_s, "s", most=3, peer=Peer("a start without it", without))
-        for what, taken_s in zip(("open it", "list its incidents", "write its report"), ours, strict=True)
+        Figure("a recorded week: open it", open_s, "s", most=3, peer=start),
+        Figure("a recorded week: list its incidents", list_s, "s", most=3, peer=start),
+        Figure("a recorded week: write its report", report_s, "s", most=3, peer=start),
+        Figure("incidents of an older version's recording", older_s, "s", most=1.5, peer=Peer("a current one", list_s)),
     ]
+
+
+def _as_older_version(path: Path, copy: Path) -> Path:
+    shutil.copyfile(path, copy)
+    with closing(sqlite3.connect(copy)) as connection:
+        connection.executescript("UPDATE run SET fold = fold - 1; UPDATE checkpoint SET fold = fold - 1")
+    return copy
 
 
 def _recording(folder: Path, hours: float) -> Path:

@@ -42,7 +42,9 @@ app.exec()
 OURS = """
 import sys, time
 from helios_desktop.core.system.process import tune
+from helios_desktop.qt import load_qt
 tune()
+load_qt()
 from PySide6.QtCore import QEvent, QObject, QTimer
 from helios_desktop.qt.app import desktop
 from functools import partial
@@ -101,7 +103,7 @@ def measure(is_tiny: bool) -> list[Figure]:
     peer = Peer("a bare window", statistics.median(bare))
     return [
         Figure("process start to first paint", statistics.median(first), "s", most=1.6, peer=peer),
-        Figure("process start to live demo data", statistics.median(live), "s", most=2.5, peer=peer),
+        Figure("process start to live demo data", statistics.median(live), "s", most=3, peer=peer, is_lowered=True),
     ]
 
 

@@ -27,10 +27,11 @@ def measure(is_tiny: bool) -> list[Figure]:
     found, sent_s = _run(200 if is_tiny else RATE_HZ * SECONDS, RATE_HZ)
     flooded, _sent_s = _run(200 if is_tiny else FLOOD_HZ * SECONDS, FLOOD_HZ)
     at = f"window at {spaced(RATE_HZ)} messages/s"
+    # If no click was answered, none was for the whole run.
+    click_ms = max(found.clicks_s, default=found.took_s) * 1e3
     return [
-        # If no click was answered, none was for the whole run.
-        Figure(f"{at}: response to a click, maximum", max(found.clicks_s, default=found.took_s) * 1e3, "ms", most=100),
-        Figure(f"{at}: backlog at the end", found.took_s - sent_s, "s", most=1),
+        Figure(f"{at}: response to a click, maximum", click_ms, "ms", most=100, is_lowered=True),
+        Figure(f"{at}: backlog at the end", found.took_s - sent_s, "s", most=1, is_lowered=True),
         Figure(f"window at {spaced(FLOOD_HZ)} messages/s: lost or not recorded", flooded.lost, "messages", most=0),
     ]
 

@@ -16,7 +16,7 @@ def cells(number: int, figure: Figure) -> tuple[str, ...]:
         figure.measure,
         _measured(figure),
         "" if peer is None else f"{peer.name} {amount(peer.value, figure.unit)}",
-        _target(figure),
+        f"{_target(figure)} †" if figure.is_lowered else _target(figure),
         {None: "", True: "met", False: "SHORT"}[figure.is_met],
     )
 

@@ -36,6 +36,7 @@ class Evidence:
     duplicates:   the ids that two nodes claim
     observers:    the observer of each member, whether its report is valid or not
     valid:        the observers of members whose last status or role is still current
+    measured:     the reports of members whose last measurement is current, whether their status is or not
     voters:       the members that vote
     quorum:       how many of them are a majority
     is_partial:   there may be more members than are known
@@ -70,6 +71,12 @@ class Evidence:
                 if observer.capabilities.has_hindsight or all(node in state.members for node in condition.nodes):
                     self.conditions.setdefault(condition.cause, []).append(condition)
         self._contacts: dict[str, Mapping[str, PeerContact]] = {}
+        # The rules ask for these a hundred times per tick.
+        self.measured = {
+            node: observer.report for node, observer in self.observers.items() if self._is_measured(observer)
+        }
+        self._statuses = {node: self._current_status(observer) for node, observer in self.valid.items()}
+        self._missing_links = {node: self._count_missing_links(node) for node in self.measured}
 
     def paced(self, duration_ns: int) -> int:
         """Return the time in which as many reports arrive as usually do in `duration_ns`."""
@@ -108,16 +115,21 @@ class Evidence:
 
     def status(self, node: str) -> MemberStatus | None:
         """Return the member's status if it is valid, and no later change of its role is known."""
-        report = self.valid[node].report if node in self.valid else None
-        if report is None or report.status is None or not report.has_role(report.status.value.role):
+        return self._statuses.get(node)
+
+    def _current_status(self, observer: ObserverState) -> MemberStatus | None:
+        report = observer.report
+        if report.status is None or not report.has_role(report.status.value.role):
             return None
-        return report.status.value if self.now_ns - report.status.at_ns <= self.valid[node].valid_ns else None
+        return report.status.value if self.now_ns - report.status.at_ns <= observer.valid_ns else None
 
     def measurements(self, node: str) -> tuple[Measurement, ...]:
         """Return the member's last measurements, oldest first; none if the latest is not current."""
-        observer = self.observers.get(node)
-        found = () if observer is None or observer.is_refused else observer.report.measurements
-        return found if found and self.now_ns - found[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS) else ()
+        return self.measured[node].measurements if node in self.measured else ()
+
+    def _is_measured(self, observer: ObserverState) -> bool:
+        found = () if observer.is_refused else observer.report.measurements
+        return bool(found) and self.now_ns - found[-1].at_ns <= self.paced(MEASUREMENT_VALID_NS)
 
     def has_no_leader(self, node: str) -> bool:
         """Return whether the member reports that it knows no leader, as opposed to not naming one (wire.md §4)."""
@@ -135,8 +147,11 @@ class Evidence:
 
     def missing_links(self, node: str) -> int:
         """Return how many of the member's links to other members are proved to have been down lately."""
-        latest = next(reversed(self.measurements(node)), None)
-        if latest is None or latest.links is None or latest.links_since_ns is None:
+        return self._missing_links.get(node, 0)
+
+    def _count_missing_links(self, node: str) -> int:
+        latest = self.measurements(node)[-1]
+        if latest.links is None or latest.links_since_ns is None:
             return 0
         peers = [peer for peer, member in self.state.members.items() if peer != node and member.is_started]
         new = sum(self.has_joined(peer, self.now_ns - latest.links_since_ns + 2 * NS) for peer in peers)

@@ -62,6 +62,9 @@ def after_member_list(
     listed, earlier = _listed(after), _listed(before) if before.node == after.node else None
     if listed is None:
         return state, []
+    # The usual case. A member without an id also takes details from its role.
+    if listed == state.members and not state.changes and all(member.member_id for member in listed.values()):
+        return state, []
     is_leader = after.report.has_role(Role.LEADER) and (after.report.present_term or 0) >= (state.term or 0)
     state = _with_details(state, listed, after, is_current=is_leader or (earlier is not None and earlier != listed))
     names = {member.member_id: node for node, member in state.members.items() if member.member_id}

@@ -228,8 +228,8 @@ class Series:
         Raises ValueError if a value or the order of the times is not valid.
         """
         series = cls()
-        times = np.concatenate([np.frombuffer(tail.times, _STORED_DTYPE) for tail in tails])[-CAPACITY:]
-        values = np.concatenate([np.frombuffer(tail.values, _STORED_DTYPE) for tail in tails])[-CAPACITY:]
+        times = np.frombuffer(b"".join([tail.times for tail in tails]), _STORED_DTYPE)[-CAPACITY:]
+        values = np.frombuffer(b"".join([tail.values for tail in tails]), _STORED_DTYPE)[-CAPACITY:]
         is_in_order = bool(np.isfinite(times).all() and (np.diff(times) >= 0).all())
         if len(times) != len(values) or not is_in_order or not (np.abs(values) < _MAX_VALUE).all():
             raise ValueError("samples are invalid or not in order")

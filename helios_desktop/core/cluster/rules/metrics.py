@@ -1,6 +1,6 @@
 """What the rules that read the metrics of members have in common."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from itertools import takewhile
 from typing import Final
 
@@ -16,11 +16,9 @@ NEARLY_FULL: Final = 0.8
 """A database is nearly full from this share of its quota. Our choice, to warn before etcd's mixin does at 95 %."""
 
 
-def measured_members(facts: Facts) -> Iterator[tuple[str, MemberReport]]:
-    """Yield the members whose metrics are current, whether their status is or not."""
-    for node in facts.members:
-        if facts.evidence.measurements(node):
-            yield node, facts.evidence.observers[node].report
+def measured_members(facts: Facts) -> Iterable[tuple[str, MemberReport]]:
+    """Return the members whose metrics are current, whether their status is or not."""
+    return facts.evidence.measured.items()
 
 
 def streak(report: MemberReport, holds: Callable[[Measurement], object]) -> list[Measurement]:

@@ -204,9 +204,12 @@ class Rule:
         """
         # With hindsight, the source has proved all that there is. A rule would misread its rare reports.
         inferred = () if facts.evidence.capabilities.has_hindsight else self.condition(facts)
+        proved = self._find_proved(facts) if self.name in facts.evidence.conditions else ()
+        if not (findings := (*proved, *inferred)):
+            return []
         return [
             self._with_clues(replace(found, cause=self.name))
-            for found in (*self._find_proved(facts), *inferred)
+            for found in findings
             if not (self.scope is Scope.CAUSE and found.level is Health.DEGRADED and found.nodes)
             or not explained >= set(found.nodes)
         ]
@@ -228,8 +231,8 @@ class Rule:
         return [self._with_headline(found) for found in merged.values()]
 
     def _find_proved(self, facts: Facts) -> Iterator[Finding]:
-        """Yield what a source has itself proved, if it has this cause."""
-        for condition in facts.evidence.conditions.get(self.name, ()):
+        """Yield what a source has itself proved with this cause."""
+        for condition in facts.evidence.conditions[self.name]:
             yield Finding(
                 nodes=condition.nodes,
                 text=condition.text,

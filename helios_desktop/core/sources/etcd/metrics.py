@@ -139,7 +139,8 @@ class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
 
     def by_member(self, name: str) -> dict[str, int]:
         """Return the values of a metric by the hexadecimal id in its label."""
-        return {key.split('"')[1]: round(value) for key, value in self.values.items() if key.startswith(name + "{")}
+        prefix = name + "{"
+        return {key.split('"')[1]: round(value) for key, value in self.values.items() if key.startswith(prefix)}
 
 
 def read_metrics(text: str, member_id: str = "") -> Metrics:

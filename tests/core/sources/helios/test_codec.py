@@ -3,6 +3,7 @@
 import json
 from pathlib import Path
 from typing import Any
+from unittest.mock import patch
 
 import pytest
 
@@ -25,6 +26,7 @@ from helios_desktop.core.model.messages import (
     UptimeHistory,
 )
 from helios_desktop.core.sources.helios.codec import decode, decode_body
+from helios_desktop.core.sources.helios.dialects import PartialDecoder
 from tests.core.model.documented import SERVER_MESSAGE_TYPES
 from tests.core.sources.helios.captured import captured_frames
 
@@ -97,6 +99,15 @@ def test_documented_message_is_decoded_to_its_type(message_type: str, data: dict
 @pytest.mark.parametrize(("message_type", "data", "body"), GUIDE[:-2], ids=[kind for kind, _, _ in GUIDE[:-2]])
 def test_bodies_are_encoded_with_the_documented_keys(message_type: str, data: dict[str, Any], body: Body) -> None:
     assert json.loads(encode(body)) == data
+
+
+def test_only_a_damaged_message_is_decoded_part_by_part() -> None:
+    with patch.object(PartialDecoder, "_read", autospec=True, side_effect=PartialDecoder._read) as slow_path:
+        for message_type, data, _body in GUIDE:
+            decode(frame(message_type, data))
+        slow_path.assert_not_called()
+        assert decode('{"type": "pong", "seq": "first"}').unread == ("message.seq",)
+        slow_path.assert_called()
 
 
 def test_documented_message_types_are_known() -> None:

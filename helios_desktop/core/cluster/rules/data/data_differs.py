@@ -43,6 +43,9 @@ def _by_hashes(facts: Facts) -> Finding | None:
 
 def _by_revisions(facts: Facts) -> Finding | None:
     reports = {node: observer.report for node, observer in facts.evidence.valid.items()}
+    seen = {pair for report in reports.values() for pair in _revisions(report)}
+    if len(dict(seen)) == len(seen):
+        return None  # each position has one revision
     needed = 1 if (earlier := facts.recent(cause="data_differs")) and earlier.value else _CONFIRMATIONS
     pairs = {}
     for node, other in permutations(reports, 2):

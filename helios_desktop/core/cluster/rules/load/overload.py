@@ -16,6 +16,8 @@ _FAST_SYNC_MS: Final = 50  # our choice, fitted to runs with faults: with slower
 
 def _find(facts: Facts) -> Iterator[Finding]:
     for node, report in measured_members(facts):
+        if not is_behind(facts.evidence, node):
+            continue
         synced = [measurement for measurement in report.measurements[-3:] if measurement.sync_ms is not None]
         if (
             not synced
@@ -27,7 +29,7 @@ def _find(facts: Facts) -> Iterator[Finding]:
         # A member that applies nothing at all has another problem, and its first step after that only catches up.
         steps = len({status.applied_index for status in behind}) - 1
         was_stuck = facts.recent(node, "not_applying") is not None
-        if is_behind(facts.evidence, node) and steps > was_stuck:
+        if steps > was_stuck:
             is_shrinking = any(after.unapplied < before.unapplied for before, after in pairwise(behind[-3:]))
             if was_stuck and is_shrinking:
                 continue  # it may only be catching up
