@@ -8,6 +8,7 @@ import dataclasses
 import time
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import groupby
 from pathlib import Path
 from typing import Final
 
@@ -34,8 +35,8 @@ MAX_STORY_EVENTS: Final = 10_000
 _SESSIONS_SHARE: Final = 0.2
 _SAMPLES_SHARE: Final = 0.7
 """Shares of the progress bar."""
-_CHECKPOINTS_AT_ONCE: Final = 5
-"""A series keeps only its last samples, and this many checkpoints cannot have more."""
+_OBSERVATIONS_AT_ONCE: Final = 11_000
+"""A series keeps only its last samples, and the checkpoints within this many observations cannot have more."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -138,11 +139,13 @@ def _read_samples(reader: JournalReader, part: TimeSlice, tail: bytes, curves: S
         "SELECT seq FROM checkpoint WHERE run = ? AND seq >= ? AND seq < ? ORDER BY seq",
         (part.run.id, part.first_seq, part.last_seq),
     ).fetchall()
-    for first in range(0, len(rows), _CHECKPOINTS_AT_ONCE):
-        some = rows[first : first + _CHECKPOINTS_AT_ONCE]
+    done = 0
+    for _block, group in groupby(rows, lambda row: row[0] // _OBSERVATIONS_AT_ONCE):
+        some = list(group)
+        done += len(some)
         samples = reader.samples(part.run.id, some[-1][0], len(some))
         _add_samples(curves, [with_leading_gap(row.samples) if row.is_after_hole else row.samples for row in samples])
-        yield (first + len(some)) / len(rows)
+        yield done / len(rows)
     _add_samples(curves, [tail])
 
 

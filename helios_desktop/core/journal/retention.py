@@ -6,6 +6,7 @@ cost the others theirs.
 """
 
 import logging
+import math
 import shutil
 import sqlite3
 import time
@@ -29,6 +30,8 @@ _log = logging.getLogger(__name__)
 GIB: Final = 1024**3
 DAY_S: Final = 86_400.0
 PAGES_PER_STEP: Final = 1_000
+_SHARE_PER_STEP: Final = 0.005
+"""Of the segments. Each step reads all of them, so deleting thousands one by one would take minutes."""
 SPARE_PAGES: Final = 1_000
 """Number of empty pages that stay in the file. New rows use them, so that the file neither shrinks nor grows."""
 DISK_CHECK_INTERVAL_NS: Final = 5_000_000_000
@@ -129,31 +132,34 @@ class Retention:
             raise LowDiskSpaceError(f"less than {amount_text(self._limits().free_bytes / GIB, 'GB')} free")
 
     def step(self, connection: sqlite3.Connection) -> bool:
-        """Delete a segment, or return some pages to the disk. Return whether there may be more to do."""
+        """Delete some segments, or return some pages to the disk. Return whether there may be more to do."""
         chosen = self._choose(connection)
         if chosen is None:
             return _shrink(connection, 0 if self._is_lacking else SPARE_PAGES)
-        segment, reason = chosen
+        segments, reason = chosen
         now_ns, logged_ns = self._now_ns(), self._logged_ns.get(reason)
         if logged_ns is None or not 0 <= now_ns - logged_ns < LOG_INTERVAL_NS:
             self._logged_ns[reason] = now_ns
             _log.info("deleting the oldest data of %s: %s", self._path, reason)
-        _delete_segment(connection, segment)
+        for segment in segments:
+            _delete_segment(connection, segment)
         return True
 
-    def _choose(self, connection: sqlite3.Connection) -> tuple[Segment, str] | None:
-        """Return the first segment that exceeds a limit, and the reason for the log. None if there is none."""
+    def _choose(self, connection: sqlite3.Connection) -> tuple[list[Segment], str] | None:
+        """Return the first segments that exceed a limit, and the reason for the log. None if there are none."""
         segments, limits = read_segments(connection), self._limits()
         is_short = self._is_short_of_disk(connection, segments)
-        first = next((number for number, segment in enumerate(segments) if not segment.has_note), None)
-        if first is None:
+        count = math.ceil(len(segments) * _SHARE_PER_STEP)
+        oldest = [segment for segment in segments if not segment.has_note][:count]
+        if not oldest:
             return None
-        if first < count_expired(_read_spans(connection, segments), self._now_ns(), limits.age_s):
-            return segments[first], f"it is older than keep_days ({limits.age_s / DAY_S:g})"
+        expired = segments[: count_expired(_read_spans(connection, segments), self._now_ns(), limits.age_s)]
+        if too_old := [segment for segment in expired if not segment.has_note][:count]:
+            return too_old, f"it is older than keep_days ({limits.age_s / DAY_S:g})"
         if _used_bytes(connection) > limits.size_bytes:
-            return segments[first], f"the file is larger than largest_gb ({limits.size_bytes / GIB:g})"
+            return oldest, f"the file is larger than largest_gb ({limits.size_bytes / GIB:g})"
         if is_short:
-            return segments[first], f"the disk has less space than free_gb ({limits.free_bytes / GIB:g})"
+            return oldest, f"the disk has less space than free_gb ({limits.free_bytes / GIB:g})"
         return None
 
     def _is_short_of_disk(self, connection: sqlite3.Connection, segments: Sequence[Segment]) -> bool:

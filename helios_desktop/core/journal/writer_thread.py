@@ -45,6 +45,9 @@ BATCH_ITEMS: Final = 8_192
 RETRY_S: Final = 2.0
 IDLE_S: Final = 1.0
 RETENTION_INTERVAL_S: Final = 10.0
+_RETENTION_CPU_S: Final = 0.01
+"""Per interval. The check reads every checkpoint, so that of a long journal is rarer, by up to `_MAX_INTERVALS`."""
+_MAX_INTERVALS: Final = 6
 _MAX_ATTEMPTS: Final = 2
 """How often a batch is tried if writing it raises an unexpected error."""
 _INTERNAL_ERROR: Final = "internal error"
@@ -418,9 +421,13 @@ class WriterThread:
         if self._connection is None or not self._is_retention_due():
             return
         self._retain_at = time.monotonic() + RETENTION_INTERVAL_S
+        begun_s = time.thread_time()
         try:
             if self._retention.step(self._connection):
                 self._retain_at = 0.0
+            else:
+                skipped = min((time.thread_time() - begun_s) // _RETENTION_CPU_S, _MAX_INTERVALS - 1)
+                self._retain_at += skipped * RETENTION_INTERVAL_S
         except Exception as error:  # noqa: BLE001 - logged, and recording starts again
             self._fail(error)
 

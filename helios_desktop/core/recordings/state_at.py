@@ -29,7 +29,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.model.observation import Observation
 
 SAMPLED_CHECKPOINTS: Final = 200
-"""The checkpoints from which the graphs are restored: more than a day of a typical cluster."""
+"""The checkpoints from which the graphs are restored: about five hours of three nodes, which fill a series."""
 
 
 class EmptyError(Exception):

@@ -21,6 +21,7 @@ from helios_desktop.core.cluster.history.series import SeriesKey
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import COMMIT_RATE, LATENCY_VARIANT, METRIC
 from helios_desktop.core.graphs.overview import COLUMNS, GraphOverview, graph_overview
+from helios_desktop.core.graphs.samples import median
 from helios_desktop.core.model.formatting import clock_style, row_time_text
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -328,7 +329,7 @@ class _GraphDelegate(QStyledItemDelegate):
                 known[1:][np.diff(known) > 1].tolist(),
                 (0, COLUMNS - 1),
                 # A steady value is a line in the middle, and not at the top.
-                max(float(values.max()), 2 * float(np.median(values))),
+                max(float(values.max()), 2 * median(values)),
                 QPen(theme.text_tertiary, 1),
             )
 

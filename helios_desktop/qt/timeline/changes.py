@@ -69,7 +69,7 @@ class ChangeIndex:
         """Add the changes from this number on. Return whether there were any."""
         at_ns, codes = log.columns(first)
         facets, found = log.facets, dict[ChangeKind, list[int]]()
-        for code in np.unique(codes).tolist():
+        for code in np.flatnonzero(np.bincount(codes)).tolist():  # `np.unique` would import `numpy.ma` at the start
             if facets[code].type in CHANGE_TYPES:
                 found.setdefault(ChangeKind(facets[code].type, facets[code].node), []).append(code)
         for kind, own in list(found.items())[-_MAX_KINDS - 1 :]:  # one too many, so that `add` notes the loss

@@ -119,6 +119,18 @@ def segments(*numbers: int) -> list[int]:
     return [seq for number in numbers for seq in range(number * SEGMENT + 1, (number + 1) * SEGMENT + 1)]
 
 
+def test_step_deletes_a_share_of_the_segments_but_only_expired_ones(
+    journal: JournalWithLimits, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.journal.retention._SHARE_PER_STEP", 0.5)
+    journal.write_segments(8)
+    retention = journal.retention(RetentionLimits(age_s=2.5 * SEGMENT_S))
+    retention.step(journal.connection)
+    assert journal.seqs() == segments(4, 5, 6, 7)
+    run(retention, journal.connection)
+    assert journal.seqs() == segments(5, 6, 7)
+
+
 def test_retention_by_age_follows_a_corrected_clock(journal: JournalWithLimits) -> None:
     journal.write_segments(2)
     journal.set_clock(10 * 365 * DAY_NS)  # like a machine without a hardware clock
