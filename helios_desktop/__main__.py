@@ -39,10 +39,12 @@ def _run() -> int:
             os.write(sys.stdout.fileno(), f"{version_line()}\n".encode())
             return 0
     try:
+        from helios_desktop.core.system.process import tune  # noqa: PLC0415 - not needed for --version
         from helios_desktop.core.system.root import use_own_folders  # noqa: PLC0415 - not needed for --version
 
         # Before any library reads the environment.
         use_own_folders("helios-desktop")
+        tune()
         from helios_desktop.cli.main import main as run  # noqa: PLC0415 - it takes a while to load
 
         return run()

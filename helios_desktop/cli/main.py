@@ -18,7 +18,7 @@ from helios_desktop.cli.signals import exit_on_signals
 from helios_desktop.core.config.resolve import InvalidSourceError, ResolveError
 from helios_desktop.core.system.command_line import OutputError, check_option_values, collected_output, run_program
 from helios_desktop.core.system.log_file import log_path, logging_to
-from helios_desktop.core.system.process import take_secrets, tune
+from helios_desktop.core.system.process import take_secrets
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
 
@@ -99,7 +99,6 @@ class _Program(click.Group):
         """Run the command, and return its exit code. An error is logged, and printed as one sentence."""
         # Recordings and exports describe a cluster. A chmod after creation would leave them readable for a moment.
         os.umask(0o077)
-        tune()
         reporter = ErrorReporter(lambda sentence: print_message(sys.stderr, sentence))
         with logging_to(log_path(), ctx.meta[LOG_LEVEL]), reporter.installed():
             _log.info("%s started", ctx.command_path)

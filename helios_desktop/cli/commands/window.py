@@ -1,6 +1,7 @@
 """`helios-desktop [SOURCE]`: opens the window, or shows the cluster in the terminal if there can be no window."""
 
 import difflib
+import gc
 import os
 import re
 import sys
@@ -228,6 +229,20 @@ def _has_terminal() -> bool:
     return can_read
 
 
+def load_window() -> None:
+    """Import Qt and the modules of the window. Raises `ImportError`."""
+    was_enabled = gc.isenabled()
+    gc.disable()
+    try:
+        load_qt()
+        import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - Qt can be missing, and takes a while to load
+
+        gc.freeze()  # the modules stay until the end, so no collection has to look at them
+    finally:
+        if was_enabled:
+            gc.enable()
+
+
 def _why_no_window() -> str:
     """Return why no window can be opened, and what helps; "" if one can. Qt would abort, or not name the cause."""
     if find_spec("PySide6") is None:
@@ -240,8 +255,7 @@ def _why_no_window() -> str:
     if problem := display_problem():
         return f"{problem} Check that it is running."
     try:
-        load_qt()
-        import helios_desktop.qt.app.desktop  # noqa: F401, PLC0415 - only to see whether it can be loaded
+        load_window()
     except ImportError as error:
         return f"Cannot load Qt: {error}. Reinstall Helios Desktop."
     return ""

@@ -1,7 +1,6 @@
 """The desktop app, from start to exit."""
 
 import asyncio
-import gc
 import os
 import sys
 import tempfile
@@ -89,7 +88,6 @@ def run(start: StartOptions, opened: Callable[[MainWindow], None] = lambda windo
         print("Helios Desktop is already running, and opens this in its window.", file=sys.stderr)
         return 0
     load_fonts()
-    gc.freeze()  # the modules stay until the end, so no collection has to look at them
     return loop.run(lambda: _main(start, app, opened, instance), app, exit_signals())
 
 

@@ -23,9 +23,9 @@ SCREEN: Final = {"name": "idle", "x": 0, "y": 0, "width": 1440, "height": 900, "
 WINDOW: Final = """
 import os, sys, time
 from helios_desktop.core.system.process import tune
-from helios_desktop.qt import load_qt
 tune()
-load_qt()
+from helios_desktop.cli.commands.window import load_window
+load_window()
 from PySide6.QtCore import QTimer
 from helios_desktop.qt.app import desktop
 from functools import partial

@@ -42,9 +42,9 @@ app.exec()
 OURS = """
 import sys, time
 from helios_desktop.core.system.process import tune
-from helios_desktop.qt import load_qt
 tune()
-load_qt()
+from helios_desktop.cli.commands.window import load_window
+load_window()
 from PySide6.QtCore import QEvent, QObject, QTimer
 from helios_desktop.qt.app import desktop
 from functools import partial
