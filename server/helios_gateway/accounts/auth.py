@@ -16,7 +16,6 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass, field
 from typing import Annotated, Final
 
-import jwt
 import msgspec
 from msgspec import Struct
 
@@ -250,6 +249,8 @@ class AuthService:
             await self.check_accounts()
 
     def _claims(self, token: str) -> _JwtClaims | None:
+        import jwt  # noqa: PLC0415 - it is slow to import, and the demo shows its past before the first login
+
         if len(token) > _MAX_TOKEN_LENGTH or not token.isascii():
             return None
         try:
@@ -286,6 +287,8 @@ class AuthService:
             "nbf": issued_at_s,
             "exp": session.expires_at_s,
         }
+        import jwt  # noqa: PLC0415 - as in `_claims`
+
         key = self._keys.current()
         token = jwt.encode(claims, key.secret, algorithm=_ALGORITHM, headers={"kid": key.kid})
         return LoginAnswer(
