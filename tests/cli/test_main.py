@@ -48,7 +48,6 @@ def same_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[No
     """Keep `main` from changing the process of the tests."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
-    monkeypatch.setattr(main, "tune", lambda: None)
     monkeypatch.setattr(faulthandler, "enable", lambda _file: None)
     monkeypatch.setattr(faulthandler, "disable", lambda: None)
     umask = os.umask(0o077)
