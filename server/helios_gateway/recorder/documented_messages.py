@@ -1,7 +1,4 @@
-"""The messages of the documented API that no member sends itself, but that follow from the state. Pure.
-
-They depend on nothing else, so that all gateways of a shared stream send the same.
-"""
+"""The messages of the documented API that no member sends itself, but that follow from the state. Pure."""
 
 from collections.abc import Collection, Sequence
 from statistics import fmean

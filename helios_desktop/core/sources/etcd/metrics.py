@@ -153,7 +153,7 @@ class Scrape(Struct, frozen=True, gc=False, omit_defaults=True):
     def by_member(self, name: str) -> dict[str, int]:
         """Return the values of a metric by the hexadecimal id in its label."""
         prefix = name + "{"
-        return {key.split('"')[1]: round(value) for key, value in self.values.items() if prefix in key}
+        return {key.split('"')[1]: round(value) for key, value in self.values.items() if key.startswith(prefix)}
 
 
 def read_metrics(text: str, member_id: str = "") -> Metrics:
