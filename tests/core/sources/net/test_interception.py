@@ -6,6 +6,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
+from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import RestCall
@@ -44,6 +45,7 @@ async def test_page_of_a_proxy_is_explained_for_each_kind_of_request(status: int
             with pytest.raises(CallError) as raised:
                 await request
             failures.append(raised.value.failure)
+    assert (failures[1].cause is Cause.BAD_CREDENTIALS) == (status in {401, 403})  # the login is not retried
     for failure in failures:
         assert expected in str(failure.message())
         assert "hidden" not in f"{failure.message()} {response.text}"
