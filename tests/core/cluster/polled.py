@@ -10,6 +10,7 @@ from helios_desktop.core.model.incident import Incident, nodes_of
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
+    Diagnosis,
     Kind,
     Observation,
     Phase,
@@ -42,6 +43,7 @@ class Member:
     name: str
     number: int
     responds: bool = True
+    has_status: bool = True
     is_learner: bool = False
     leader: str = "a"
     term: int = 2
@@ -93,14 +95,19 @@ class PolledCluster(Scene):
         self.run(calm_s)
 
     def connect(
-        self, name: str, phase: Phase = Phase.LIVE, cause: Cause = Cause.NONE, tool: ToolAccess | None = None
+        self,
+        name: str,
+        phase: Phase = Phase.LIVE,
+        cause: Cause = Cause.NONE,
+        tool: ToolAccess | None = None,
+        diagnosis: Diagnosis = Diagnosis.NONE,
     ) -> None:
         """Open the next connection to a member, or lose it."""
         address = f"{name}:1"
         self.epochs[address] = self.epochs.get(address, 0) + (phase is Phase.LIVE)
         if name in self.members:
             self.members[name].responds = phase is Phase.LIVE or (phase, self.epochs[address]) == (Phase.CONNECTING, 0)
-        change = ConnectionChange(phase, cause, source="etcd", tool=tool)
+        change = ConnectionChange(phase, cause, source="etcd", tool=tool, diagnosis=diagnosis)
         self.see(connection_observation(address, self.epochs[address], self.now_ns, change))
 
     def change(self, names: str, **fields: object) -> None:
@@ -131,7 +138,8 @@ class PolledCluster(Scene):
         """Let the members respond once."""
         for member in self.members.values():
             if member.responds and self.epochs.get(f"{member.name}:1"):
-                self._respond_status(member)
+                if member.has_status:
+                    self._respond_status(member)
                 if self._seconds % 2 == 0:
                     self.respond(member.name, METRICS, msgspec.to_builtins(self._scrape(member)))
 

@@ -83,7 +83,7 @@ def refusing_majority(evidence: Evidence) -> list[str]:
         if node in evidence.voters
         and observer.capabilities.is_own_process
         and observer.is_refused
-        and not observer.is_tunnel_in_doubt
+        and (not observer.is_tunnel_in_doubt or _find_link_witness(evidence) is not None)
     }
     if refusing.keys() == evidence.voters:
         return sorted(refusing)
@@ -207,6 +207,13 @@ def _find_witness(node: str, evidence: Evidence, leadership: Leadership) -> str 
     if leadership.exists or node in evidence.valid or node not in evidence.observers:
         return None
     return next((other for other in evidence.valid if node in evidence.contacts(other)), None)
+
+
+def _find_link_witness(evidence: Evidence) -> str | None:
+    """Return a member with metrics, if each of those lacks as many links as there are members without metrics."""
+    measured = [node for node in evidence.observers if evidence.measurements(node)]
+    absent = sum(member.is_started and node not in measured for node, member in evidence.state.members.items())
+    return measured[0] if measured and all(evidence.missing_links(node) >= absent for node in measured) else None
 
 
 def _member_without_contact(node: str, evidence: Evidence, witness: str, contact: PeerContact) -> MemberHealth:
@@ -349,10 +356,8 @@ def _silent_member(node: str, evidence: Evidence, leadership: Leadership) -> Mem
         text = "is running, but its status times out" if observer.report.timed_out else "has not sent its last status"
         return _member(node, Reachability.UNKNOWN, text, observer.report.measured)
     last_ns = None if observer is None else observer.traffic.last_ns
-    measured = [other for other in evidence.observers if evidence.measurements(other)]
-    absent = sum(member.is_started and other not in measured for other, member in evidence.state.members.items())
-    if observer is not None and measured and all(evidence.missing_links(other) >= absent for other in measured):
-        shown_by = evidence.observers[measured[0]].report.measured
+    if observer is not None and (witness := _find_link_witness(evidence)) is not None:
+        shown_by = evidence.observers[witness].report.measured
         text = "responds neither to the monitor nor to its peers"
         return _member(node, Reachability.UNREACHABLE, text, shown_by, since_ns=last_ns)
     if observer is not None and observer.is_refused and _is_probably_stopped(observer, evidence, leadership):

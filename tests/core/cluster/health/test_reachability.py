@@ -3,7 +3,7 @@
 import pytest
 
 from helios_desktop.core.model.health import Health, Reachability
-from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Phase
+from helios_desktop.core.model.observation import STATUS_PERIOD_S, Cause, Diagnosis, Phase
 from tests.core.cluster.polled import PolledCluster
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.core.cluster.scene import NS, START_S, STOPPED, THREE, Scene, latency, peer, types
@@ -150,3 +150,23 @@ def test_partition_outlasts_the_quorum_until_its_links_are_back() -> None:
     cluster.change("b", cut="")
     cluster.run(16)
     assert not cluster.state.health.members["b"].is_lost
+
+
+@pytest.mark.parametrize("has_status", [True, False])
+@pytest.mark.parametrize("are_stopped", [True, False])
+def test_majority_behind_forwarded_ports_is_lost_if_the_survivor_confirms_it(
+    are_stopped: bool, has_status: bool
+) -> None:
+    cluster = PolledCluster()
+    for name in "bc":
+        cluster.connect(name, Phase.BACKOFF, Cause.REFUSED, diagnosis=Diagnosis.FORWARDED_PORT)
+    cluster.change("a", has_status=has_status)
+    if are_stopped:
+        cluster.change("a", leader="", syncs=0, commits=False)
+    else:
+        cluster.change("bc", responds=True)
+        cluster.epochs.update({"b:1": 0, "c:1": 0})  # they are not polled
+    cluster.run(20)
+    health = cluster.state.health
+    assert (health.level is Health.CRITICAL) is are_stopped
+    assert [health.members[name].is_lost for name in "bc"] == [are_stopped, are_stopped]
