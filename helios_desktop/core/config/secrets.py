@@ -34,6 +34,10 @@ GIVE_UP_AFTER_S: Final = 40.0
 """Enough to type a password. The prompt can also be on a screen that nobody sees, as after a login over SSH."""
 WAITING: Final = "Waiting for the system's keyring, which may be locked. Answer its prompt on the desktop."
 GAVE_UP: Final = "The system's keyring did not respond, so it is not used. Unlock it, or give the secret another way."
+_NOT_DELETED: Final = (
+    "The system's keyring may still have an old password or token of “{saved_id}”, since it is locked or has failed. "
+    f"Unlock it, and check its entries for {SERVICE}."
+)
 
 _log = logging.getLogger(__name__)
 
@@ -99,7 +103,7 @@ class Secrets:
 
     Calls wait for each other. Call `prepare` before `where`; the other methods do so themselves.
 
-    say:       shows a sentence if the keyring keeps a call waiting; by default in the log
+    say:       shows a sentence if the keyring keeps a call waiting or fails to delete; by default in the log
     on_answer: is called if the keyring responds after `WAITING` was shown
     """
 
@@ -162,13 +166,20 @@ class Secrets:
                 self._memory[saved_id, kind] = secret
 
     async def delete(self, saved_id: str, kind: SecretKind) -> None:
-        """Delete a secret, if there is one."""
+        """Delete a secret, if there is one. If that fails, `say` is called."""
         async with self._lock:
             self._memory.pop((saved_id, kind), None)
             keyring = await self._prepare()
-            if keyring is not None:
-                name = _name(saved_id, kind)
-                await self._call(lambda: keyring.delete_password(SERVICE, name), None)
+            name = _name(saved_id, kind)
+
+            def remove() -> bool:
+                # Backends raise the same error for a missing secret as for a failure.
+                if keyring is not None and keyring.get_password(SERVICE, name) is not None:
+                    keyring.delete_password(SERVICE, name)
+                return True
+
+            if not await self._call(remove, False):
+                self.say(_NOT_DELETED.format(saved_id=saved_id))
 
     async def pop_all(self, saved_id: str) -> dict[SecretKind, str]:
         """Delete all secrets of a saved cluster, and return them."""
@@ -180,15 +191,19 @@ class Secrets:
             await self.delete(saved_id, kind)
         return removed
 
+    @property
+    def _has_open_prompt(self) -> bool:
+        return self._unanswered is not None and not self._unanswered.done()
+
     async def _prepare(self) -> Keyring | None:
         if not self._is_prepared:
             self._keyring = await self._call(self._find, None)
-            self._is_prepared = True
+            self._is_prepared = not self._has_open_prompt
         return self._keyring
 
     async def _call(self, call: Callable[[], T], default: T) -> T:
         """Call the keyring. Return `default` if it raises, takes too long, or still has an earlier prompt open."""
-        if self._unanswered is not None and not self._unanswered.done():
+        if self._has_open_prompt:
             return default
         result = _call_in_thread(call, default)
         await asyncio.wait({result}, timeout=NOTICE_AFTER_S)

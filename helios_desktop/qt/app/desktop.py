@@ -19,7 +19,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.core.config.cluster_config import ClusterConfig, retention_limits
 from helios_desktop.core.config.resolve import ResolveError, resolve_cluster
 from helios_desktop.core.config.saved_clusters import SavedClusters
-from helios_desktop.core.config.secrets import WAITING, Secrets
+from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
@@ -118,8 +118,6 @@ async def _main(
         session = SessionRestore(program, SessionFile(journals.parent / SESSION_FILE))
         host = WindowHost(app, program, session, layout, settings, theme)
         window = host.window
-        program.secrets.say = window.say
-        program.secrets.on_answer = lambda: window.panels.banner.withdraw(WAITING)
         if not is_offscreen:
             program.ask_for = window.questions.ask_for
         notifications = AlertController(app, program, window, settings)

@@ -8,7 +8,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
-from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.secrets import WAITING, Secrets
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.monitor.fleet import OpenCluster, is_same_cluster
 from helios_desktop.core.monitor.logged_past import with_logged_past
@@ -49,6 +49,8 @@ class WindowHost:
         self._opened = self.opened
         self._tasks = Tasks()
         self.window = MainWindow(self, app, layout, theme)
+        program.secrets.say = self.window.say
+        program.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
         self._stop_listening = program.fleet.listen(self._on_fleet_changed)
 
     async def shut_down(self) -> None:

@@ -164,3 +164,28 @@ async def test_locked_keyring_is_not_waited_for_in_silence(is_answered: bool, mo
         assert await secrets.get("prod", "password") is None
     unlocked.set()
     assert said == [WAITING, "answered" if is_answered else GAVE_UP]
+
+
+async def test_keyring_is_used_after_a_late_unlock(monkeypatch: pytest.MonkeyPatch) -> None:
+    backend, unlocked, said = _FakeKeyring(), threading.Event(), list[str]()
+    backend.saved["helios-desktop", "prod/token"] = "t"
+    secrets = Secrets(lambda: backend if unlocked.wait() else None)
+    secrets.say = said.append
+    with monkeypatch.context() as patch:
+        patch.setattr("helios_desktop.core.config.secrets.NOTICE_AFTER_S", 0)
+        patch.setattr("helios_desktop.core.config.secrets.GIVE_UP_AFTER_S", 0)
+        await secrets.delete("prod", "token")
+    unlocked.set()
+    assert secrets._unanswered is not None
+    await secrets._unanswered
+    assert await secrets.get("prod", "token") == "t"
+    assert "may still have" in said[2]
+
+
+@pytest.mark.parametrize("error", [None, RuntimeError("the user closed the prompt")])
+async def test_failed_delete_is_reported_but_a_missing_secret_is_not(error: Exception | None) -> None:
+    backend, said = _FakeKeyring(), list[str]()
+    secrets = Secrets(lambda: backend)
+    secrets.say, backend.error = said.append, error
+    await secrets.delete("prod", "token")
+    assert any("“prod”" in sentence for sentence in said) is (error is not None)

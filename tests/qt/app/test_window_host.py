@@ -8,6 +8,7 @@ from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.config.secrets import WAITING
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
@@ -171,3 +172,14 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
 async def test_example_is_a_command_too(host: WindowHost, until: Until) -> None:
     host.window.commands["recording.example"].trigger()
     await until(lambda: host.window.view.is_past_incident)
+
+
+@pytest.mark.parametrize("later", ["", "The file was saved."])
+async def test_banner_names_the_keyring_until_it_responds(host: WindowHost, program: Program, later: str) -> None:
+    banner = host.window.panels.banner
+    program.secrets.say(WAITING)
+    assert banner.text == WAITING
+    if later:
+        host.window.say(later)
+    program.secrets.on_answer()
+    assert banner.text == later
