@@ -40,7 +40,7 @@ class Proxy:
 def proxy_of(address: Address) -> Proxy | None:
     """Return the proxy for `address`, None if it is connected to directly; this machine always is.
 
-    Raises `CallError` if the proxy is of a kind that is not supported.
+    Raises `CallError` if the URL is invalid, or the proxy is of a kind that is not supported.
     """
     if address.is_loopback or address.is_ssh:
         return None
@@ -53,6 +53,9 @@ def proxy_of(address: Address) -> Proxy | None:
         is_bypassed = _does_curl_bypass(address)
     if not text or is_bypassed:
         return None
+    if re.search(r"[/?#].*@", text.split("://", 1)[-1]):
+        # A part of the login would be taken for the host, and so be sent to DNS and shown in errors.
+        raise CallError(Proxy(variable, URL()).failure("invalid URL: percent-encode / ? # in its login"))
     with suppress(ValueError):
         url = URL(text if "://" in text else f"http://{text}")
         if url.scheme in {"http", "https"} and url.host:

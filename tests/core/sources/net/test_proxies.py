@@ -3,6 +3,7 @@
 import pytest
 
 from helios_desktop.core.sources.net.address import Address, Scheme
+from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
 
 VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
@@ -58,3 +59,11 @@ def test_no_proxy(host: str, lower: str, upper: str, direct: list[str], monkeypa
     monkeypatch.setenv("NO_PROXY", upper)
     tools = {"curl": Address("https", host, 2379), "etcdctl": Address("https", host, 2379, source="etcd")}
     assert [tool for tool, address in tools.items() if proxy_of(address) is None] == direct
+
+
+@pytest.mark.parametrize("password", ["a@hidden/b", "a@hidden#b", "4711?hidden", "hidden/b"])
+def test_part_of_a_password_is_not_taken_for_the_proxy(password: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("https_proxy", f"http://ada:{password}@proxy:3128")
+    with pytest.raises(CallError, match="percent-encode") as raised:
+        proxy_of(Address("https", "gw.example", 443))
+    assert "hidden" not in str(raised.value)
