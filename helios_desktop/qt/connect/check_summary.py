@@ -266,7 +266,7 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
 
 def _field_of(failure: CheckResult, address: Address) -> str:
     match failure.cause:
-        case Cause.BAD_CREDENTIALS:
+        case Cause.BAD_CREDENTIALS if failure.diagnosis is not Diagnosis.LOGIN_INTERCEPTED:
             return "password"
         case Cause.NOT_ADMIN:
             return "username"

@@ -228,7 +228,7 @@ class GatewayClient:
         if (failure := self._http.find_interception(response, body)) is not None:
             if response.method == hdrs.METH_POST and status in _LOGIN_REJECTED:
                 # The page can replace the gateway's own refusal, and retries could lock the account.
-                failure = Failure(Cause.BAD_CREDENTIALS, f"{failure.detail} from a proxy, which may want its own login")
+                failure = Failure(Cause.BAD_CREDENTIALS, failure.detail, diagnosis=Diagnosis.LOGIN_INTERCEPTED)
             return replace(failure, retry_after_s=wait_s)
         if status == 200:
             return Failure(Cause.NOT_HELIOS, f"{response.url.path}: not a Helios response", wait_s)

@@ -5,6 +5,7 @@ time. Which failures are retried, and when, is in `retry.py`.
 """
 
 import random
+from dataclasses import replace
 from typing import Final
 
 from helios_desktop.core.model.observation import RECEIVING, Cause, ConnectionChange, Phase
@@ -393,7 +394,7 @@ class Connection:
         missing = ", ".join(BODY_TYPES[call.source].replace("_", " ") for call in self._scheduler.denied)
         if self._rejected_login is not None:
             detail = self._rejected_login.detail
-            reason = Failure(Cause.BAD_CREDENTIALS, f"{detail}; missing data: {missing}" if missing else detail)
+            reason = replace(self._rejected_login, detail=f"{detail}; missing data: {missing}" if missing else detail)
         else:
             reason = Failure(Cause.REST_REFUSED, missing) if missing else Failure(Cause.NONE)
             reason = next(iter(self._too_large.values()), reason)

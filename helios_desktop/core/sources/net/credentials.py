@@ -4,7 +4,7 @@ import asyncio
 import re
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Final, TypeVar
 
 from helios_desktop.core.model.observation import Cause
@@ -49,7 +49,7 @@ class RefusedPasswords:
     """
 
     def __init__(self) -> None:
-        self._refused: dict[tuple[str, str, str], tuple[str, str]] = {}
+        self._refused: dict[tuple[str, str, str], tuple[str, Failure]] = {}
         self._renewing = asyncio.Lock()
 
     async def log_in(
@@ -77,16 +77,16 @@ class RefusedPasswords:
                 return await log_in()
             except CallError as error:
                 if error.failure.cause is Cause.BAD_CREDENTIALS:
-                    self.add(credentials, gateway, error.failure.detail, is_renewal=is_renewal)
+                    self.add(credentials, gateway, error.failure, is_renewal=is_renewal)
                 raise
         finally:
             if has_lock:
                 self._renewing.release()
 
-    def add(self, credentials: Credentials, gateway: str, detail: str, *, is_renewal: bool = False) -> None:
-        """Record that `gateway` refused the password; `detail` is its error message."""
+    def add(self, credentials: Credentials, gateway: str, failure: Failure, *, is_renewal: bool = False) -> None:
+        """Record that `gateway` refused the password."""
         key = (credentials.username, credentials.password, "" if is_renewal else gateway)
-        self._refused.setdefault(key, (gateway, detail))
+        self._refused.setdefault(key, (gateway, failure))
 
     def allow(self, credentials: Credentials) -> bool:
         """Allow this password again. Return whether it had been refused."""
@@ -100,10 +100,10 @@ class RefusedPasswords:
         for refused_for in (gateway, ""):
             refused = self._refused.get((credentials.username, credentials.password, refused_for))
             if refused is not None:
-                refused_by, detail = refused
+                refused_by, failure = refused
                 if refused_by != gateway:
-                    detail = f"{refused_by}: {detail}"
-                raise CallError(Failure(Cause.BAD_CREDENTIALS, detail))
+                    failure = replace(failure, detail=f"{refused_by}: {failure.detail}")
+                raise CallError(failure)
 
 
 def clean_token(text: str) -> str:

@@ -203,6 +203,7 @@ _ON_THE_WAY: Final = {
         "No connection through the tunnel or forwarded port",
         "Check that the tunnel still works, and then that the {server} is running.",
     ),
+    Diagnosis.LOGIN_INTERCEPTED: _Texts("A proxy or web server refused the login", _BYPASS),
     Diagnosis.BAD_GATEWAY: _Texts(
         "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
     ),

@@ -1,19 +1,20 @@
 """A proxy that responds instead of a gateway or a member is named, and its page is not shown."""
 
 from contextlib import AsyncExitStack
+from unittest.mock import AsyncMock
 
 import pytest
 from aiohttp import web
 from aiohttp.test_utils import RawTestServer
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.etcd.rpc.calls import Call
 from helios_desktop.core.sources.helios.client import GatewayClient
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.sources.net.credentials import Credentials, RefusedPasswords
 from helios_desktop.core.sources.net.endpoint import Endpoint
-from helios_desktop.core.sources.net.failures import CallError
+from helios_desktop.core.sources.net.failures import CallError, Failure
 from tests.core.sources.etcd.fake_member import client_of
 
 
@@ -49,3 +50,13 @@ async def test_page_of_a_proxy_is_explained_for_each_kind_of_request(status: int
     for failure in failures:
         assert expected in str(failure.message())
         assert "hidden" not in f"{failure.message()} {response.text}"
+
+
+async def test_remembered_refusal_still_names_the_proxy() -> None:
+    failure = Failure(Cause.BAD_CREDENTIALS, "403 Forbidden", diagnosis=Diagnosis.LOGIN_INTERCEPTED)
+    refused, log_in = RefusedPasswords(), AsyncMock(side_effect=CallError(failure))
+    for _attempt in range(2):
+        with pytest.raises(CallError) as raised:
+            await refused.log_in(Credentials("ada", "secret"), "gw", log_in, is_renewal=True)
+        assert raised.value.failure == failure
+    log_in.assert_awaited_once()
