@@ -6,6 +6,8 @@ from contextlib import asynccontextmanager
 from typing import Final
 
 _STEP_S: Final = 0.25
+_LATE_S: Final = 0.1
+"""A request on a new connection needs about twenty turns of the loop, which must fit into a timeout of 3 s."""
 _LATE_SHARE: Final = 0.1
 """Late time counts a little, so that a process that is always late still notices a dead connection."""
 _MAX_LATE_STEP_S: Final = 1.0
@@ -26,7 +28,7 @@ async def patient_timeout(timeout_s: float) -> AsyncIterator[None]:
     def count(left_s: float, since_s: float) -> None:
         nonlocal timer
         passed_s = loop.time() - since_s
-        left_s -= passed_s if passed_s < 2 * _STEP_S else min(_LATE_SHARE * passed_s, _MAX_LATE_STEP_S)
+        left_s -= passed_s if passed_s < _STEP_S + _LATE_S else min(_LATE_SHARE * passed_s, _MAX_LATE_STEP_S)
         if left_s > 0:
             timer = wait(left_s)
         else:

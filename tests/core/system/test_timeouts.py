@@ -15,7 +15,7 @@ class _SetLoop(asyncio.SelectorEventLoop):
         return self.now_s
 
 
-@pytest.mark.parametrize(("turn_s", "expected_s"), [(0.01, 3), (0.7, 30)], ids=["on time", "late"])
+@pytest.mark.parametrize(("turn_s", "expected_s"), [(0.01, 3), (0.4, 30)], ids=["on time", "late"])
 def test_timeout_takes_longer_while_the_loop_is_late(turn_s: float, expected_s: float) -> None:
     loop = _SetLoop()
 

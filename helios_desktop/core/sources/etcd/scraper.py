@@ -70,7 +70,8 @@ class _Handler(ResponseHandler):
 
 class _RouteConnector(aiohttp.BaseConnector):
     def __init__(self, route: Route, port: Address) -> None:
-        super().__init__()
+        # By default, an idle connection is closed after 15 s: one missed scrape at the slowest pace.
+        super().__init__(keepalive_timeout=KEPT_STREAM_TIMEOUT_S)
         self._route, self._port = route, port
 
     async def _create_connection(self, *_request: Any, **_options: Any) -> ResponseHandler:
