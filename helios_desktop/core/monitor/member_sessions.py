@@ -346,9 +346,10 @@ class MemberSessions:
 
     def poll(self, now_ns: int) -> None:
         """Let each session request the data that its gateway does not push."""
-        for name, session in self.gateways.items():
+        for name, session in self.by_name.items():
             observer = self._owner.state.observers.get(name)
-            if observer is not None:
+            # Finding that a session lacks a protocol is slow, and this runs at each tick.
+            if observer is not None and observer.capabilities.has_topics and isinstance(session, GatewaySession):
                 session.poll(messages_to_poll(self._owner.state, observer, now_ns), histograms_of(observer))
 
 
