@@ -36,6 +36,7 @@ from helios_desktop.core.cluster.ingest.limits import limit_reading
 from helios_desktop.core.cluster.ingest.subscriptions import after_subscribe
 from helios_desktop.core.cluster.state import ClusterState, ObserverState
 from helios_desktop.core.model.event import ConnectionEvent, Event
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.messages import MAX_MEMBERS, PUSHED, DecodedFrame, Malformed, PeerChange
 from helios_desktop.core.model.observation import (
@@ -373,8 +374,25 @@ def _fold_tick(state: ClusterState, observation: Observation) -> Step:
     stepped = replace(state, last_tick=observation)
     if changed:
         stepped = replace(stepped, observers={**state.observers, **changed})
+    if _is_between_polls(state):
+        return stepped, tuple(events)
     stepped, found = view.update_view(stepped, observation)
     return stepped, (*events, *_timed(stepped, found))
+
+
+def _is_between_polls(state: ClusterState) -> bool:
+    """Return whether a healthy cluster with a slow pace has no report since the last tick, and none is due.
+
+    Judging it again would be a third of the work of an overloaded recorder.
+    """
+    if state.last_tick is None or state.health.level is not Health.HEALTHY or state.open_incidents:
+        return False
+    return all(
+        observer.capabilities.slowdown > 1
+        and (observer.traffic.last_ns or 0) < state.last_tick.received_ns
+        and state.now_ns - (observer.freshness.last_status_ns or 0) < observer.capabilities.status_period_ns
+        for observer in state.observers.values()
+    )
 
 
 def _reset_simulation(state: ClusterState) -> ClusterState:
