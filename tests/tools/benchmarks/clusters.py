@@ -197,7 +197,7 @@ async def _member(folder: Path, *, is_tiny: bool) -> Figure:
         async with _gateway(_calm(profile, count)):
             watched = await _per_cent_of_a_core(members, seconds)
     cost = (mean(watched) - mean(unwatched)) / count
-    return Figure("CPU of an etcd member for one recorder", cost, "% of a core", most=1)
+    return Figure("CPU of an etcd member for one recorder", cost, "% of a core", most=1, is_lowered=True)
 
 
 async def _hostile(stack: AsyncExitStack, attack: str, members: int) -> _Profile:
