@@ -1,7 +1,8 @@
 """A pytest plugin that divides the tests into the quick tier of `make test` and the slow one of `make check`.
 
 A test is slow if it has the mark `slow` or `real_server`. With `slow(keep_every=10)`, each tenth case of a
-parametrized test stays quick. Without `--tier`, pytest runs the quick tier, or all tests in the paths that it is given.
+parametrized test stays quick, or each tenth test of a module that has the mark.
+Without `--tier`, pytest runs the quick tier, or all tests in the paths that it is given.
 """
 
 import os
@@ -9,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Generator
 from contextlib import nullcontext
+from itertools import chain
 from pathlib import Path
 from typing import Final
 
@@ -49,10 +51,11 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     cases: Counter[str] = Counter()
     tiers: dict[str, list[pytest.Item]] = {"quick": [], "slow": []}
     for item in items:
-        function = item.nodeid.partition("[")[0]
-        mark = item.get_closest_marker("real_server") or item.get_closest_marker("slow")
-        is_kept = mark is None or ("keep_every" in mark.kwargs and cases[function] % mark.kwargs["keep_every"] == 0)
-        cases[function] += 1
+        marks = chain(item.iter_markers_with_node("real_server"), item.iter_markers_with_node("slow"))
+        node, mark = next(marks, (item, None))
+        marked = node.nodeid.partition("[")[0]
+        is_kept = mark is None or ("keep_every" in mark.kwargs and cases[marked] % mark.kwargs["keep_every"] == 0)
+        cases[marked] += 1
         tiers["quick" if is_kept else "slow"].append(item)
     items[:] = tiers.pop(_tier(config))
     config.hook.pytest_deselected(items=tiers.popitem()[1])

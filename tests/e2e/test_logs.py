@@ -12,6 +12,8 @@ from tests.core.export.reported import read_page, section
 from tests.core.sources.etcd_logs.real_logs import real_lines
 from tests.core.sources.etcd_logs.written import LEADER, written
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 Shell = Any  # the class is in conftest, which cannot be imported
 
 

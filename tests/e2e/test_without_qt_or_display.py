@@ -9,6 +9,8 @@ import pytest
 from tests.e2e.conftest import given_time
 from tests.programs import needs_qt
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 WITHOUT_QT = """
 import sys
 

@@ -18,6 +18,8 @@ from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
 from tests.qt.recordings import Until
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 
 def run_program(body: str) -> subprocess.CompletedProcess[str]:
     """Run a `main` on the loop, in a process of its own."""

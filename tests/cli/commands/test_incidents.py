@@ -21,6 +21,8 @@ from tests.cli.scripted import monitor_of
 from tests.core.cluster.scene import NS, STOPPED, Scene, three_live
 from tests.core.export.story import write_journal
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 
 def run(scene: Scene, seconds: int, *stopped: str) -> None:
     """Let time pass. The leader reports every 5 s when each member last responded."""

@@ -29,6 +29,8 @@ from tests.core.sources.etcd.captures import observations as etcd_observations
 from tests.core.sources.etcd.polled import without_metrics
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 STORY = ["Impact on writes", "Timeline", "Evidence", "What to do"]
 APPENDIX = ["Events and evidence", "Data quality"]
 

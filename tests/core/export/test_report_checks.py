@@ -16,6 +16,8 @@ from tests.core.export.reported import Element, record, report, section
 from tests.core.sources.etcd_logs.real_logs import real_lines
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 
 def findings(page: Element) -> dict[str, str]:
     return {topic.text: text.text for topic, text in zip(page.all("dt"), page.all("dd"), strict=True)}

@@ -23,6 +23,8 @@ from helios_desktop.core.recordings.state_at import position_at
 from helios_desktop.core.system import threads
 from tests.fixtures.journals import hostile
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 ENDLESS = "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT count(*) FROM n"
 
 WRONG_VALUES = (

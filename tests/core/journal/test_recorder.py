@@ -34,6 +34,8 @@ from tests.core.journal.recording import (
 )
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
 
+pytestmark = pytest.mark.slow(keep_every=3)
+
 ROOM: Final = 40 * (2 * ITEM_BYTES + 200)
 
 

@@ -35,6 +35,8 @@ from tests.core.cluster.scene import captured
 from tests.core.export import reported
 from tests.core.journal.checks import check_whole
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 
 class Pair:
     """A gateway with a complete recording, and a laptop that watches the cluster through it now and then."""

@@ -19,6 +19,8 @@ from helios_desktop.core.recordings.state_at import EmptyError
 from tests.qt.recordings import BETWEEN_S, FIRST_RUN_S, events_of, go_on, journal
 from tests.qt.scene import NS, START_S, Story
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 END_S = START_S + FIRST_RUN_S
 BEGIN_S = END_S + BETWEEN_S
 

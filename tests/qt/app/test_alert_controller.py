@@ -28,7 +28,7 @@ from tests.qt.alerts.test_alerting import lose_leader, recover, wait
 from tests.qt.recordings import Until, journal, written
 from tests.qt.scene import NS, Story
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
 
 class Desk(NamedTuple):

@@ -21,7 +21,10 @@ from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.recordings import Until
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "does not support raise", extend=True)
+pytestmark = [
+    pytest.mark.slow(keep_every=5),
+    pytest.mark.qt_log_ignore("propagateSizeHints", "does not support raise", extend=True),
+]
 
 
 @pytest.fixture

@@ -25,7 +25,7 @@ from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.qt.recordings import Until
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+pytestmark = [pytest.mark.slow(keep_every=3), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
 
 def cluster(name: str, port: int) -> ClusterConfig:

@@ -2,6 +2,7 @@
 
 from collections.abc import AsyncIterator
 
+import pytest
 import pytest_asyncio
 from PySide6.QtCore import QModelIndex, QPoint, QSettings, Qt
 from PySide6.QtTest import QSignalSpy, QTest
@@ -11,6 +12,8 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.scene import FakeHost, Story
+
+pytestmark = pytest.mark.slow(keep_every=3)
 
 NODES = ("node1", "node2", "node3")
 

@@ -42,6 +42,8 @@ from tests.qt.scene import NS, START_S, Story, view_of
 from tests.tools import pictures
 from tests.tools.pictures import no_quorum
 
+pytestmark = pytest.mark.slow(keep_every=2)
+
 # --- Values -----------------------------------------------------------------------------------------------------------
 
 

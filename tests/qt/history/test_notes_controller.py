@@ -19,6 +19,7 @@ from tests.qt.recordings import Until, events_of, journal
 from tests.qt.scene import NS, FakeHost, Story
 
 pytestmark = [
+    pytest.mark.slow(keep_every=5),
     pytest.mark.qt_log_ignore("propagateSizeHints", extend=True),
     pytest.mark.qt_log_ignore(r"raise\(\)", extend=True),
 ]

@@ -23,7 +23,7 @@ from tests.qt.rings import Ring
 from tests.qt.scene import FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 Explain = Callable[[Story], IncidentDetails]
 
 

@@ -19,6 +19,8 @@ from tests.qt.recordings import open_recorder
 from tests.qt.scene import FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 STAGING = SavedCluster(id="stage", name="staging", addresses=("https://s.example.com",), environment="STAGE")
 
 

@@ -36,7 +36,7 @@ from tests.qt.scene import FakeDemo, FakeHost, Story
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+pytestmark = [pytest.mark.slow(keep_every=2), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
 
 @pytest.fixture

@@ -13,7 +13,7 @@ from helios_desktop.qt.window.side_panel import MIN_PX
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story
 
-pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
+pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)]
 
 
 @pytest.fixture

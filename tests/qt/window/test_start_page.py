@@ -16,6 +16,8 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, journal
 from tests.qt.scene import FakeDemo, FakeHost, Story
 
+pytestmark = pytest.mark.slow(keep_every=3)
+
 PROD = SavedCluster(id="prod", name="shop-prod", addresses=("https://a:1", "https://b:1"), environment="PROD")
 STAGE = SavedCluster(id="stage", name="shop-stage", addresses=("https://s:1",), environment="STAGE")
 

@@ -32,6 +32,8 @@ from helios_gateway.simulation.observer import SimulationObserver
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.cluster.incidents.test_story import check_wording
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 FAULT_S = 30
 
 

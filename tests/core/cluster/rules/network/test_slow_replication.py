@@ -5,6 +5,8 @@ import pytest
 from helios_desktop.core.model.health import Health
 from tests.core.cluster.polled import PolledCluster
 
+pytestmark = pytest.mark.slow(keep_every=5)
+
 
 def publishing(names: str, *values_ms: float) -> PolledCluster:
     cluster = PolledCluster(calm_s=2)
