@@ -31,7 +31,7 @@ from helios_desktop.core.alerts.channels import (
 from helios_desktop.core.alerts.conditions import Alerts
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
 from helios_desktop.core.alerts.reconciler import EXCHANGE_CHECKS, LAG_CHECKS, OWN_KINDS, AlertCheck, Reconciler
-from helios_desktop.core.config.settings import AlertSettings
+from helios_desktop.core.config.settings import AlertKind, AlertSettings
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
@@ -111,6 +111,12 @@ class Notifier:
     def due_count(self, channel: AlertChannel) -> int:
         """Return for how many alerts this process has a notification that the channel has not accepted yet."""
         return len(self._due(channel))
+
+    @property
+    def unfinished_kinds(self) -> set[AlertKind]:
+        """The kinds of the alerts whose end a channel has not received yet."""
+        channels = channels_of(self._settings())
+        return {entry.kind for entry in self._entries.values() if not entry.resolved or any(map(entry.due, channels))}
 
     @property
     def shared_log(self) -> NotificationLog:

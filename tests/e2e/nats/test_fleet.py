@@ -9,13 +9,16 @@ from itertools import pairwise
 from pathlib import Path
 
 import aiohttp
+import msgspec
 import pytest
 
-from helios_desktop.core.alerts.channels import DeliveryError, Notification
+from helios_desktop.core.alerts.channels import AlertChannel, DeliveryError, Notification
 from helios_desktop.core.alerts.conditions import DELAYS_S
+from helios_desktop.core.alerts.notification_log import SentAlert, with_delivery
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.monitor.clock import make_clock
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import watch
@@ -33,7 +36,7 @@ from helios_gateway.recorder.nats.shared_cluster import SharedCluster
 from helios_gateway.simulation.engine.faults import Start, Stop
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
-from tests.e2e.nats.gateways import NatsServer
+from tests.e2e.nats.gateways import NATS_SERVER, NatsServer
 from tests.gateway.served import until
 
 pytestmark = pytest.mark.real_server
@@ -178,3 +181,28 @@ async def test_all_alert_while_nats_hangs_and_divide_again_after_it_was_wiped(
         return await bucket.get(holder.key) != b"damaged"
 
     await until(is_replaced)
+
+
+async def test_alert_about_the_own_disk_is_ended_after_a_restart_without_the_cluster(
+    recorders: Recorders, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.alerts.reconciler.UNSEEN_END_CHECKS", 4)
+    *_watchers, other = await recorders.divided()
+    alert = Notification("orders", "", "disk", Severity.WARNING, "Not recording.", time.time_ns())
+    entry = with_delivery(SentAlert("not_recording", "host", alert), AlertChannel.COMMAND, alert)
+    assert other._log_path is not None
+    other._log_path.parent.mkdir(exist_ok=True)
+    other._log_path.write_bytes(msgspec.json.encode({alert.id: entry}))
+    other.resume()
+    await until(lambda: not other.is_mine)
+    assert [(sent.id, bool(sent.until_ns)) for sent in recorders.delivered] == [("disk", True)]
+
+
+async def test_calm_cluster_is_handed_over_while_jetstream_stores_nothing(
+    recorders: Recorders, server: NatsServer, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    server.kill()
+    await until(lambda: all(cluster.is_mine for cluster in recorders.tasks))
+    monkeypatch.setattr(server, "_command", lambda: [NATS_SERVER, "-a", "127.0.0.1", "-p", str(server.port)])
+    server.start()
+    await recorders.divided()

@@ -1,23 +1,32 @@
 """Recordings in the object store of a real NATS server."""
 
+import json
+import time
 from base64 import urlsafe_b64encode
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Container
 from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
 
 import pytest
+from nats.js.api import ObjectInfo, ObjectMeta, ObjectMetaOptions
+from nats.js.object_store import ObjectStore
 
 from helios_desktop.core.cluster.checkpoint import FOLD_VERSION
 from helios_desktop.core.cluster.projection import blank_projection
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.journal.writer_thread import RecorderRun
-from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.observation import Kind, Observation, tick
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import Creator, save
+from helios_desktop.core.system.tasks import in_background
+from helios_gateway.recorder.nats import recordings
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.client import NatsConnection
 from helios_gateway.recorder.nats.recordings import BUCKET, HOUR_NS, SharedRecordings, _name_of
 from tests.e2e.nats.gateways import NatsServer
+from tests.gateway.served import until
 
 pytestmark = pytest.mark.real_server
 
@@ -34,14 +43,16 @@ async def nats(server: NatsServer) -> AsyncIterator[NatsConnection]:
     await connection.close()
 
 
-async def record(path: Path, *seconds: int) -> Path:
-    """Record a tick at each of these seconds since `BEGIN_NS`."""
+async def record(path: Path, *seconds: int, responses: Container[int] = ()) -> Path:
+    """Record a tick at each of these seconds since `BEGIN_NS`, or a response of the cluster."""
     begin_ns = BEGIN_NS + seconds[0] * NS
     recorder = Recorder(path, RecorderRun(begin_ns, "test", FOLD_VERSION, {"cluster": "orders"}))
     await recorder.open()
     projection = blank_projection(begin_ns, recorder.first_event)
     for second in seconds:
-        recorder.record(projection.apply(tick(BEGIN_NS + second * NS)))
+        at_ns = BEGIN_NS + second * NS
+        response = Observation("node1", 1, at_ns, Kind.REST, "{}", "GET /version", 200)
+        recorder.record(projection.apply(response if second in responses else tick(at_ns)))
     assert await recorder.close() == 0
     return path
 
@@ -71,11 +82,15 @@ async def test_parts_of_several_recorders_are_joined_without_overlap(tmp_path: P
 async def test_hour_that_version_0_2_0_stored_is_found(tmp_path: Path, nats: NatsConnection) -> None:
     save(await record(tmp_path / "a.journal", *range(10)), tmp_path / "old.helios", Creator("0.2.0", BEGIN_NS))
     bucket = await nats.jetstream().create_object_store(ORDERS)
-    await bucket.put("2027-01-15T08.helios", (tmp_path / "old.helios").read_bytes())
+    in_chunks = ObjectMeta(options=ObjectMetaOptions(max_chunk_size=10_000))
+    await bucket.put("2027-01-15T08.helios", (tmp_path / "old.helios").read_bytes(), in_chunks)
     assert await found(nats, tmp_path / "none.journal") == list(range(10))
 
 
-@pytest.mark.parametrize("description", [None, b"[]", b'{"name": "x", "nuid": 1, "size": "huge"}'])
+WITHOUT_CHUNKS = json.dumps({"name": "x", "bucket": BUCKET, "nuid": "gone", "size": 9, "chunks": 1}).encode()
+
+
+@pytest.mark.parametrize("description", [None, b"[]", b'{"name": "x", "nuid": 1, "size": "huge"}', WITHOUT_CHUNKS])
 async def test_damaged_hour_is_ignored_and_replaced(
     tmp_path: Path, nats: NatsConnection, description: bytes | None
 ) -> None:
@@ -86,3 +101,57 @@ async def test_damaged_hour_is_ignored_and_replaced(
     assert not await found(nats, tmp_path / "none.journal")
     await SharedRecordings(nats).store(ORDERS, await record(tmp_path / "a.journal", *range(10)), HOUR)
     assert await found(nats, tmp_path / "none.journal") == list(range(10))
+
+
+async def test_hour_that_is_replaced_while_it_is_read_is_not_lost(
+    tmp_path: Path, nats: NatsConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def store(since: int) -> None:
+        journal = await record(tmp_path / f"{since}.journal", *range(since, since + 10))
+        await SharedRecordings(nats).store(ORDERS, journal, HOUR)
+
+    async def outdated_info(bucket: ObjectStore, *arguments: Any) -> ObjectInfo:
+        patch.undo()
+        info = await bucket.get_info(*arguments)
+        await store(10)
+        return info
+
+    await store(0)
+    with monkeypatch.context() as patch:
+        patch.setattr(ObjectStore, "get_info", outdated_info)
+        await store(20)
+    assert await found(nats, tmp_path / "none.journal") == list(range(30))
+
+
+@pytest.mark.parametrize("order", ["ab", "ba"])
+async def test_watcher_without_data_does_not_displace_the_other(
+    tmp_path: Path, nats: NatsConnection, order: str
+) -> None:
+    await record(tmp_path / "a.journal", *range(100), responses=range(30))
+    await record(tmp_path / "b.journal", *range(100), responses=range(100))
+    for name in order:
+        await SharedRecordings(nats).store(ORDERS, tmp_path / f"{name}.journal", HOUR)
+    for name in order:
+        assert await SharedRecordings(nats).store(ORDERS, tmp_path / f"{name}.journal", HOUR)
+    assert await found(nats, tmp_path / "a.journal") == list(range(100))
+    with JournalReader(tmp_path / "a.helios") as reader:
+        assert {observation.kind for _seq, observation in reader.observations()} == {Kind.REST}
+
+
+async def test_each_finished_hour_is_stored_and_the_running_hour_after_a_move(
+    tmp_path: Path, nats: NatsConnection, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    now_ns = BEGIN_NS - 2 * HOUR_NS
+    monkeypatch.setattr(recordings, "time", SimpleNamespace(time_ns=lambda: now_ns, monotonic=time.monotonic))
+    monkeypatch.setattr(recordings, "_PERIOD_S", 0.01)
+    shared = SharedRecordings(nats)
+
+    async def is_stored(seconds: range) -> bool:
+        return await found(nats, tmp_path / "none.journal") == list(seconds)
+
+    async with in_background(shared.run(), "storing"):
+        with shared.storing(ORDERS, await record(tmp_path / "a.journal", *range(-10, 10))):
+            now_ns = BEGIN_NS + 10 * NS  # two hours at once, as after a long backlog
+            await until(lambda: is_stored(range(-10, 0)))
+        await until(lambda: is_stored(range(-10, 10)))
+        await until(lambda: not shared._pending)

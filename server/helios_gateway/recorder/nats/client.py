@@ -20,6 +20,8 @@ if TYPE_CHECKING:
 
 REQUEST_S: Final = 2.0
 RETRY_S: Final = 0.2
+MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError)
+"""nats-py does not check what it receives."""
 
 
 class PlainTextError(NatsError):
@@ -54,6 +56,16 @@ class NatsClient(Client):
             error = NatsError(f"nats: {err_msg}")
             await self._error_cb(error)
             await self._process_op_err(error)
+
+    async def _attempt_reconnect(self) -> None:
+        self.abort()  # nats-py would wait until the failed server has read all data, and has ended TLS
+        await super()._attempt_reconnect()
+
+    async def _process_connect_init(self) -> None:
+        try:
+            await super()._process_connect_init()
+        except MALFORMED:  # nats-py would stop reconnecting
+            raise NatsError("nats: invalid greeting") from None
 
     def abort(self) -> None:
         """Close the socket. `close` leaves it open if the server does not read."""

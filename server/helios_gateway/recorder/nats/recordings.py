@@ -1,7 +1,7 @@
 """Keeps recordings in the object store of NATS: one per cluster and hour, to which each watcher adds its part."""
 
 import asyncio
-import io
+import hashlib
 import logging
 import random
 import tempfile
@@ -11,23 +11,22 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from functools import partial
+from http import HTTPStatus
 from pathlib import Path
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from nats.js.api import ObjectStoreConfig
-from nats.js.errors import BadObjectMetaError, DigestMismatchError, LinkIsABucketError, NotFoundError
+from nats.js.api import ObjectInfo, ObjectStoreConfig
+from nats.js.errors import BadObjectMetaError, NotFoundError
 
 from helios_desktop.core.journal.files import NothingRecordedError, RecordingError, opened, reading
+from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.saving import Creator, concatenate, save
 from helios_desktop.core.system.tasks import error_name
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.core.system.version import program_version
-from helios_gateway.recorder.nats.client import NatsConnection
-from helios_gateway.recorder.nats.storage import FAILURES, MALFORMED
-
-if TYPE_CHECKING:
-    from typing_extensions import Buffer
+from helios_gateway.recorder.nats.client import MALFORMED, NatsConnection
+from helios_gateway.recorder.nats.storage import FAILURES
 
 BUCKET: Final = "helios_recordings"
 HOUR_NS: Final = 3600 * NS
@@ -39,17 +38,20 @@ _MAX_BYTES: Final = 256 * 1024 * 1024
 _PERIOD_S: Final = 20.0
 _SLACK_NS: Final = 3 * NS
 """A monitor records a tick per second, so a longer pause is a gap."""
-_DAMAGE: Final = (BadObjectMetaError, DigestMismatchError, LinkIsABucketError, *MALFORMED)
+_SLOT_NS: Final = 10 * NS
+"""A cluster that can be reached sends something in each period of this length."""
+_DAMAGE: Final = (BadObjectMetaError, *MALFORMED)
 
 _log = logging.getLogger(__name__)
 
 
 class _Span(NamedTuple):
-    """A file has recorded [since_ns, until_ns) without a gap."""
+    """A file has recorded [since_ns, until_ns) without a gap. In `data_slots`, the cluster sent data."""
 
     path: Path
     since_ns: int
     until_ns: int
+    data_slots: set[int]
 
 
 class SharedRecordings:
@@ -86,10 +88,11 @@ class SharedRecordings:
         while True:
             await asyncio.sleep(_PERIOD_S * random.SystemRandom().uniform(0.5, 1.5))
             last, running = running, time.time_ns() // HOUR_NS
-            if last != running:
-                self._pending.update((last, *watched) for watched in self._watched.items())
+            for hour in range(max(last, running - _HOURS), running):
+                self._pending.update((hour, *watched) for watched in self._watched.items())
             for hour, cluster, journal in sorted(self._pending, reverse=True):
-                if self._nats.error is not None:
+                # The backlog of a restart can take hours, and must not delay an hour that has just ended.
+                if self._nats.error is not None or time.time_ns() // HOUR_NS != running:
                     break
                 began_s = time.monotonic()
                 is_due = hour >= running - _HOURS and (hour < running or cluster not in self._watched)
@@ -105,7 +108,8 @@ class SharedRecordings:
                 return True
             with tempfile.TemporaryDirectory() as folder:
                 stored = await self._download(cluster, hour, Path(folder), *within)
-                if stored and all(_covers(stored, span.since_ns, span.until_ns) for span in own):
+                kept = _unless_missed(stored, own)
+                if all(_covers(kept, span.since_ns, span.until_ns) for span in own):
                     return True
                 joined = Path(folder, "joined.helios")
                 if not await in_thread(partial(_join, own, stored, joined)):
@@ -155,13 +159,30 @@ class SharedRecordings:
             with suppress(NotFoundError):
                 store = await self._nats.jetstream().object_store(bucket)
                 try:
-                    with _LimitedFile(io.FileIO(folder / name, "w")) as file:
-                        async with asyncio.timeout(_TRANSFER_S):
-                            await store.get(key, file)
+                    async with asyncio.timeout(_TRANSFER_S):
+                        info = await store.get_info(key)
+                        while (data := await self._read_chunks(bucket, info)) is None:
+                            # The other watcher may just have replaced the object, which deletes the old chunks.
+                            if info == (info := await store.get_info(key)):
+                                raise BadObjectMetaError
+                    await in_thread(partial((folder / name).write_bytes, data))
                     return await in_thread(partial(_spans, folder / name, since_ns, until_ns))
                 except (*_DAMAGE, RecordingError) as error:
                     _log.error("NATS: the stored recording %s is damaged, and is ignored: %s", key, error_name(error))
         return []
+
+    async def _read_chunks(self, bucket: str, info: ObjectInfo) -> bytearray | None:
+        """Return the content of an object; None if it is incomplete or too large.
+
+        `ObjectStore.get` waits forever for missing chunks, and follows links without a limit on the size.
+        """
+        data, seq, subject = bytearray(), 0, f"$O.{bucket}.C.{info.nuid}"
+        with suppress(NotFoundError):
+            while len(data) < (info.size or 0) <= _MAX_BYTES:
+                chunk = await self._nats.jetstream().get_msg(f"OBJ_{bucket}", seq + 1, subject, next=True)
+                data += chunk.data or b""
+                seq = chunk.seq or 0
+        return data if info.digest == f"SHA-256={urlsafe_b64encode(hashlib.sha256(data).digest()).decode()}" else None
 
 
 async def is_complete(journal: Path, since_ns: int, until_ns: int) -> bool:
@@ -179,16 +200,38 @@ def _spans(path: Path, since_ns: int, until_ns: int) -> list[_Span]:
     """Return what a file has of that time, in order. Raises `RecordingError`."""
     if not path.exists():
         return []
-    bounds: list[list[int]] = []
+    bounds, slots = list[list[int]](), set[int]()
     with opened(path) as reader, reading(path), reader.snapshot():
         chunks = reader.chunks("last_ns >= ? AND first_ns < ?", since_ns, until_ns, order="first_ns")
         # Not only the headers: a recorder that was frozen has a gap within a chunk.
-        times = (line.received_ns for chunk in chunks for line in reader.lines(chunk))
-        for at_ns in (at_ns for at_ns in times if since_ns <= at_ns < until_ns):
+        for line in (line for chunk in chunks for line in reader.lines(chunk)):
+            if not since_ns <= (at_ns := line.received_ns) < until_ns:
+                continue
             if not bounds or at_ns - bounds[-1][1] > _SLACK_NS:
                 bounds.append([at_ns, at_ns])
             bounds[-1][1] = max(bounds[-1][1], at_ns)
-    return [_Span(path, first_ns, last_ns + 1) for first_ns, last_ns in bounds]
+            if line.kind is Kind.FRAME or line.status == HTTPStatus.OK:
+                slots.add(at_ns // _SLOT_NS)
+    return [_Span(path, first_ns, last_ns + 1, slots) for first_ns, last_ns in bounds]
+
+
+def _unless_missed(spans: Sequence[_Span], others: Sequence[_Span]) -> list[_Span]:
+    """Return the spans without the slots in which only `others` got data: a watcher that is cut off still records."""
+    slots = {slot for other in others for slot in _whole_slots(other) if slot in other.data_slots}
+    parts = []
+    for span in spans:
+        since_ns = span.since_ns
+        for slot in _whole_slots(span):
+            # A single slot differs by chance if the cluster itself fails or returns.
+            if any({slot, beside} <= slots and not {slot, beside} & span.data_slots for beside in (slot - 1, slot + 1)):
+                parts.append(span._replace(since_ns=since_ns, until_ns=slot * _SLOT_NS))
+                since_ns = (slot + 1) * _SLOT_NS
+        parts.append(span._replace(since_ns=since_ns))
+    return [part for part in parts if part.since_ns < part.until_ns]
+
+
+def _whole_slots(span: _Span) -> range:
+    return range(-(-span.since_ns // _SLOT_NS), span.until_ns // _SLOT_NS)
 
 
 def _choose(spans: Sequence[_Span]) -> list[_Span]:
@@ -209,7 +252,7 @@ def _join(own: Sequence[_Span], stored: Sequence[_Span], target: Path) -> bool:
     creator, paths = Creator(program_version(), time.time_ns()), list[Path]()
     try:
         with tempfile.TemporaryDirectory() as folder:
-            for part in _choose([*own, *stored]):
+            for part in _choose([*_unless_missed(own, stored), *_unless_missed(stored, own)]):
                 with suppress(NothingRecordedError):
                     path = Path(folder, f"{len(paths)}.helios")
                     save(part.path, path, creator, since_ns=part.since_ns, until_ns=part.until_ns)
@@ -222,15 +265,6 @@ def _join(own: Sequence[_Span], stored: Sequence[_Span], target: Path) -> bool:
         _log.error("NATS: a stored recording cannot be joined, and is ignored: %s", error_name(error))
         return _join(own, (), target)
     return bool(paths)
-
-
-class _LimitedFile(io.BufferedWriter):
-    """A file that cannot fill the disk, whatever size an object claims to have."""
-
-    def write(self, data: "Buffer", /) -> int:
-        if self.tell() > _MAX_BYTES:
-            raise ValueError("too large")
-        return super().write(data)
 
 
 def _name_of(hour: int) -> str:

@@ -12,6 +12,7 @@ from typing import Any, Final, Protocol
 import msgspec
 
 from helios_desktop.core.alerts.notifier import Notifier
+from helios_desktop.core.alerts.reconciler import OWN_KINDS
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -23,7 +24,7 @@ from helios_gateway.readiness import Check, ClusterReadiness
 from helios_gateway.recorder.checks import why_not_observing
 from helios_gateway.recorder.nats.division import WATCHERS, Standing
 from helios_gateway.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
-from helios_gateway.recorder.nats.shared_alerts import SharedAlerts, is_finished
+from helios_gateway.recorder.nats.shared_alerts import SharedAlerts
 from helios_gateway.recorder.nats.storage import FAILURES, Bucket, shared_name, unpack
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 
@@ -95,7 +96,7 @@ class SharedCluster(ObservedCluster):
 
     def resume(self) -> None:
         """Watch the cluster if the last run left unfinished alerts, of which no other recorder may know."""
-        if not all(map(is_finished, Notifier(lambda: self.alert_settings, self._log_path).shared_log.values())):
+        if Notifier(lambda: self.alert_settings, self._log_path).unfinished_kinds:
             self.is_assigned = True
             self._fleet.active.add(self)
             self.reconcile()
@@ -170,9 +171,11 @@ class SharedCluster(ObservedCluster):
 
     def _can_hand_over(self) -> bool:
         """Return whether the successors can send all notifications that are left."""
-        if self._alerting is None or not self.shared_alerts.is_stored:
+        if self._alerting is None:
             return False
         notifier = self._alerting.notifier
+        if any(kind in OWN_KINDS or not self.shared_alerts.is_stored for kind in notifier.unfinished_kinds):
+            return False
         shared = {entry.key for entry in notifier.shared_log.values() if entry.resolved is None}
         active = {alert.key for alert in self._alerting.all if alert.until_ns is None}
         return all(not due and active <= shared for due in notifier.due_counts.values())

@@ -10,7 +10,7 @@ from nats.js.errors import NotFoundError
 
 from helios_desktop.core.model.compression import compress, decompress
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_gateway.recorder.nats.client import NatsConnection
+from helios_gateway.recorder.nats.client import MALFORMED, NatsConnection
 
 _MAX_BYTES: Final = 16 * 1024 * 1024
 _INVALID_IN_NAME: Final = re.compile(r"[^A-Za-z0-9_-]+", re.ASCII)
@@ -22,8 +22,6 @@ class SharingError(Exception):
     """What is in NATS cannot be used. The text is a clause for the user."""
 
 
-MALFORMED: Final = (ArithmeticError, AttributeError, LookupError, RecursionError, TypeError, ValueError)
-"""nats-py does not check what it receives."""
 FAILURES: Final = (NatsError, OSError, SharingError, *MALFORMED)
 
 

@@ -1,7 +1,7 @@
 """What our client adds to that of nats-py. It uses private names, so these tests must pass with each version."""
 
 import asyncio
-from contextlib import closing, suppress
+from contextlib import AsyncExitStack, closing, suppress
 
 import pytest
 from nats.aio.client import Client, ErrorCallback
@@ -10,6 +10,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
 from helios_gateway.recorder.nats.client import NatsConnection
+from tests.gateway.served import until
 
 pytestmark = pytest.mark.slow
 
@@ -74,3 +75,21 @@ async def test_gateway_ends_although_a_failed_attempt_to_connect_forgot_its_canc
     connecting.cancel()
     await asyncio.wait({connecting})
     assert connecting.cancelled()
+
+
+@pytest.mark.parametrize("greeting", [b"INFO []\r\n", b"INFO {}\r\n-ERR \xff\r\n", b""])
+async def test_client_reconnects_after_a_server_that_does_not_read_and_a_bad_greeting(greeting: bytes) -> None:
+    connections = list[asyncio.StreamWriter]()
+
+    def greet(_reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.write(greeting if len(connections) == 1 else b'INFO {"max_payload":99000000}\r\nPONG\r\n')
+        connections.append(stack.enter_context(closing(writer)))
+
+    async with AsyncExitStack() as stack:
+        server = await stack.enter_async_context(await asyncio.start_server(greet, "127.0.0.1"))
+        access = NatsAccess((f"nats://127.0.0.1:{server.sockets[0].getsockname()[1]}",))
+        connection = NatsConnection(access, allows_plain_text=False)
+        await connection.open()
+        await connection.client.publish("upload", bytes(16_000_000))
+        await until(lambda: len(connections) == 3)
+        await connection.close()
