@@ -64,6 +64,8 @@ class NatsClient(Client):
     async def _process_connect_init(self) -> None:
         try:
             await super()._process_connect_init()
+        except OSError:  # a refused certificate is also a ValueError
+            raise
         except MALFORMED:  # nats-py would stop reconnecting
             raise NatsError("nats: invalid greeting") from None
 

@@ -1,7 +1,9 @@
 """What our client adds to that of nats-py. It uses private names, so these tests must pass with each version."""
 
 import asyncio
+import ssl
 from contextlib import AsyncExitStack, closing, suppress
+from unittest.mock import AsyncMock
 
 import pytest
 from nats.aio.client import Client, ErrorCallback
@@ -9,7 +11,7 @@ from nats.aio.client import Client, ErrorCallback
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.system.tasks import in_background
 from helios_gateway.recorder.nats.access import NatsAccess
-from helios_gateway.recorder.nats.client import NatsConnection
+from helios_gateway.recorder.nats.client import NatsClient, NatsConnection
 from tests.gateway.served import until
 
 pytestmark = pytest.mark.slow
@@ -93,3 +95,9 @@ async def test_client_reconnects_after_a_server_that_does_not_read_and_a_bad_gre
         await connection.client.publish("upload", bytes(16_000_000))
         await until(lambda: len(connections) == 3)
         await connection.close()
+
+
+async def test_refused_certificate_is_not_called_a_bad_greeting(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Client, "_process_connect_init", AsyncMock(side_effect=ssl.SSLCertVerificationError))
+    with pytest.raises(ssl.SSLCertVerificationError):
+        await NatsClient(allows_plain_text=False)._process_connect_init()
