@@ -1,8 +1,8 @@
 """Reads the history of clusters from their logs. Pure.
 
-`identities` finds out who wrote what, and `clocks` corrects the times. `timelines` reads each member's log alone, and
-`reigns` lays them side by side. The outages follow in `successions` and `interruptions`, and the faults in `_faults`.
-`signs` and `alarms` add what single lines show.
+In `timeline/`, `identities.py` finds out who wrote what, and `clocks.py` corrects the times. `members.py` reads each
+member's log alone, and `leaders.py` lays them side by side. In `findings/`, `elections.py` and `interruptions.py` find
+the outages, and `symptoms.py` and `alarms.py` add what single lines show.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
@@ -20,7 +20,7 @@ from helios_desktop.core.sources.etcd_logs.findings.churn import (
     membership_faults,
 )
 from helios_desktop.core.sources.etcd_logs.findings.contacts import contact_faults, leader_pauses
-from helios_desktop.core.sources.etcd_logs.findings.elections import Succession, find_successions
+from helios_desktop.core.sources.etcd_logs.findings.elections import LeaderTransition, find_transitions
 from helios_desktop.core.sources.etcd_logs.findings.excerpts import unexplained_faults
 from helios_desktop.core.sources.etcd_logs.findings.interruptions import find_interruptions
 from helios_desktop.core.sources.etcd_logs.findings.stops import ProcessEnd, Stops
@@ -71,12 +71,12 @@ def _history(cluster: ClusterLogs) -> LogHistory:
         for name in past.clocks_set_back
     )
     stops = Stops(past)
-    successions = find_successions(past, stops)
+    transitions = find_transitions(past, stops)
     steps = [step for timeline in past.timelines.values() for step in _steps(past, stops, timeline)]
-    outages = [succession.outage for succession in successions if succession.outage is not None]
-    outages += find_interruptions(past, stops, successions, leader_pauses(past))
+    outages = [transition.outage for transition in transitions if transition.outage is not None]
+    outages += find_interruptions(past, stops, transitions, leader_pauses(past))
     outages.sort(key=lambda outage: outage.began_ns)
-    faults = _faults(past, stops, successions, outages)
+    faults = _faults(past, stops, transitions, outages)
     if vague := _merged_times(cluster):
         faults = [
             replace(fault, is_probable=True) if vague[0] <= fault.since_ns <= vague[1] else fault for fault in faults
@@ -143,11 +143,11 @@ def _merged_times(cluster: ClusterLogs) -> Span | None:
 
 
 def _faults(
-    past: ClusterPast, stops: Stops, successions: list[Succession], outages: list[LoggedOutage]
+    past: ClusterPast, stops: Stops, transitions: list[LeaderTransition], outages: list[LoggedOutage]
 ) -> list[LoggedFault]:
     faults = [stop.fault(past) for stop in stops.all if stop.ending is not ProcessEnd.REMOVED]
-    faults += contact_faults(past, successions, outages, faults)
-    faults += election_faults(past, successions, faults)
+    faults += contact_faults(past, transitions, outages, faults)
+    faults += election_faults(past, transitions, faults)
     return [*faults, *crash_loop_faults(past, stops), *membership_faults(past), *data_faults(past)]
 
 

@@ -22,10 +22,10 @@ def _find(facts: Facts) -> Iterator[Finding]:
     if len(elections) < FLAPPING_ELECTIONS or facts.evidence.duplicates or len(facts.evidence.voters) == 1:
         return
     before = {span: old for old, span in pairwise(facts.state.leaderships)}
-    successions = [(before[span], span) for span in elections if span in before]
+    transitions = [(before[span], span) for span in elections if span in before]
     times_ns = [
         new.since_ns
-        for old, new in successions
+        for old, new in transitions
         if not (_has_stopped(facts, old, new) or _lacked_quorum(facts, old, new))
     ]
     times_ns = [at_ns for at_ns in times_ns if earlier is not None or not _is_partitioned(facts, at_ns)]

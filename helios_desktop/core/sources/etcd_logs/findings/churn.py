@@ -15,40 +15,40 @@ from helios_desktop.core.model.series_limits import (
     RESTART_PAUSE_NS,
 )
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd_logs.findings.elections import Succession, is_deposed, is_split
+from helios_desktop.core.sources.etcd_logs.findings.elections import LeaderTransition, is_deposed, is_split
 from helios_desktop.core.sources.etcd_logs.findings.stops import Downtime, ProcessEnd, Stops
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says
-from helios_desktop.core.sources.etcd_logs.timeline.leaders import ClusterPast, FaultTimes, Reign, in_series
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import ClusterPast, FaultTimes, LoggedLeadership, in_series
 from helios_desktop.core.sources.etcd_logs.timeline.members import Run
 
 
 def election_faults(
-    past: ClusterPast, successions: list[Succession], losses: list[LoggedFault]
+    past: ClusterPast, transitions: list[LeaderTransition], losses: list[LoggedFault]
 ) -> Iterator[LoggedFault]:
     """Yield the transfers, and the elections that no loss of a member explains."""
     lost = FaultTimes(fault for fault in losses if fault.is_lost)
     elections = []
-    for succession in successions:
-        new, outage = succession.old.following, succession.outage
-        if new is None or new.elected is None or succession.stop is not None or new.is_forced:
+    for transition in transitions:
+        new, outage = transition.old.following, transition.outage
+        if new is None or new.elected is None or transition.stop is not None or new.is_forced:
             continue
-        old_name, new_name = past.name(succession.old.leader), past.name(new.leader)
+        old_name, new_name = past.name(transition.old.leader), past.name(new.leader)
         since_ns = new.since_ns if outage is None else min(outage.began_ns[1], new.since_ns)
         detail = f"leadership moved from {old_name} to {new_name}"
         evidence = [new.stays[0].first]
-        if succession.handover is not None:
+        if transition.handover is not None:
             text = f"{old_name} handed leadership over to {new_name}."
-            lines = tuple(entry.line for entry in (succession.handover, *evidence))
-            since_ns = min(since_ns, succession.handover.at_ns)
+            lines = tuple(entry.line for entry in (transition.handover, *evidence))
+            since_ns = min(since_ns, transition.handover.at_ns)
             yield LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail)
-        elif not lost.overlap("" if _has_lost_quorum(succession.old) else old_name, since_ns, new.since_ns):
-            if past.config(new.leader, new.since_ns).voters == {succession.old.leader}:
+        elif not lost.overlap("" if _has_lost_quorum(transition.old) else old_name, since_ns, new.since_ns):
+            if past.config(new.leader, new.since_ns).voters == {transition.old.leader}:
                 continue  # a single voter is elected only when it starts
-            evidence += [stay.left for stay in succession.old.last_stays if stay.left][:2]
+            evidence += [stay.left for stay in transition.old.last_stays if stay.left][:2]
             detail = detail if old_name != new_name else f"the members elected {new_name} again"
             text = f"{new_name} won an election in term {new.term}. No log shows that {old_name} had stopped."
-            if (own := succession.old.own) and own.left and is_deposed(own):
+            if (own := transition.old.own) and own.left and is_deposed(own):
                 text = f"{past.name(own.left.peer)} responded with a higher term, which forced an election."
             lines = tuple(entry.line for entry in evidence)
             elections.append(LoggedFault("leader_change", (), since_ns, new.since_ns, text, lines, detail=detail))
@@ -62,9 +62,9 @@ def election_faults(
         )
 
 
-def _has_lost_quorum(reign: Reign) -> bool:
-    own, following = reign.own, reign.following
-    is_elected_again = following is not None and following.leader == reign.leader
+def _has_lost_quorum(leadership: LoggedLeadership) -> bool:
+    own, following = leadership.own, leadership.following
+    is_elected_again = following is not None and following.leader == leadership.leader
     return is_elected_again or (own is not None and own.left is not None and own.left.says is Says.STEPPED_DOWN)
 
 
@@ -146,7 +146,7 @@ def data_faults(past: ClusterPast) -> Iterator[LoggedFault]:
                 yield LoggedFault(
                     "forced_cluster", tuple(dropped), since_ns, _joined_ns(past, run), text, (run.forced.line,)
                 )
-    for old in past.reigns:
+    for old in past.leaderships:
         new = old.following
         if new is not None and new.own is not None and is_split(past, old, new):
             names = tuple(sorted(map(past.name, (old.leader, new.leader))))

@@ -14,7 +14,7 @@ from msgspec.structs import replace
 from helios_desktop.core.model.formatting import duration_text
 from helios_desktop.core.model.sentences import names_text
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd_logs.findings.elections import Succession, has_timed_out
+from helios_desktop.core.sources.etcd_logs.findings.elections import LeaderTransition, has_timed_out
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
 from helios_desktop.core.sources.etcd_logs.timeline.leaders import (
@@ -22,7 +22,7 @@ from helios_desktop.core.sources.etcd_logs.timeline.leaders import (
     NO_RESPONSE,
     ClusterPast,
     FaultTimes,
-    Reign,
+    LoggedLeadership,
     error_of,
     in_series,
 )
@@ -34,14 +34,14 @@ STARTING_CAMPAIGNS: Final = 4
 
 
 def contact_faults(
-    past: ClusterPast, successions: list[Succession], outages: list[LoggedOutage], stops: list[LoggedFault]
+    past: ClusterPast, transitions: list[LeaderTransition], outages: list[LoggedOutage], stops: list[LoggedFault]
 ) -> list[LoggedFault]:
     """Return the faults of members without contact.
 
     outages: in the order of time. A member that campaigns in one of them need not be cut off
     stops:   explain the times in which a member did not run
     """
-    faults = _freezes(past, successions)
+    faults = _freezes(past, transitions)
     proved = [outage for outage in outages if outage.is_proved]
     frozen = FaultTimes(fault for fault in faults if fault.is_lost)
     for timeline in past.timelines.values():
@@ -49,7 +49,7 @@ def contact_faults(
             fault = None if _is_in_outage(past, timeline, gap, proved) else _cut_off(past, timeline, gap)
             if fault is not None and not frozen.overlap(timeline.log.name, gap.since_ns - NS, gap.since_ns):
                 faults.append(fault)
-    return [*faults, *_probe_faults(past, successions, FaultTimes([*stops, *faults]))]
+    return [*faults, *_probe_faults(past, transitions, FaultTimes([*stops, *faults]))]
 
 
 def leader_pauses(past: ClusterPast) -> list[LoggedFault]:
@@ -58,14 +58,14 @@ def leader_pauses(past: ClusterPast) -> list[LoggedFault]:
     return sorted(faults, key=lambda fault: fault.since_ns)
 
 
-def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFault]:
+def _freezes(past: ClusterPast, transitions: list[LeaderTransition]) -> list[LoggedFault]:
     faults = leader_pauses(past)
     known = FaultTimes(faults)
-    for succession in successions:
-        if succession.outage is None:
+    for transition in transitions:
+        if transition.outage is None:
             continue
-        began_ns = succession.outage.began_ns[1]
-        for stay in succession.old.last_stays:
+        began_ns = transition.outage.began_ns[1]
+        for stay in transition.old.last_stays:
             log, timers = past.timelines[stay.member].log, past.timers(stay.member)
             # By then a leader has stepped down, and after as long again its last followers have given it up.
             is_leader = stay.member == stay.leader
@@ -78,7 +78,7 @@ def _freezes(past: ClusterPast, successions: list[Succession]) -> list[LoggedFau
             has_lost = any(entry.says in {Says.LOST, Says.ELECTED} for entry in log.between(woke_ns, left.at_ns + NS))
             if is_voter and has_lost and not known.overlap(log.name, began_ns, woke_ns):
                 text = f"{log.name} logged nothing, and noticed only afterwards that the cluster had lost its leader."
-                others = [other.left for other in succession.old.last_stays if other.left and other is not stay]
+                others = [other.left for other in transition.old.last_stays if other.left and other is not stay]
                 faults.append(
                     _loss("frozen", log.name, (began_ns, woke_ns), text, [left, *others[:1]], is_probable=True)
                 )
@@ -162,9 +162,9 @@ def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
     if gap.until_ns - gap.since_ns < timers.shortest_ns:
         return None
     if after is not None:
-        reign = past.reign_of(after)
-        if reign.since_ns < gap.until_ns - timers.shortest_ns and _has_worked(past, member, reign, gap):
-            return reign.stays[0]
+        leadership = past.leadership_of(after)
+        if leadership.since_ns < gap.until_ns - timers.shortest_ns and _has_worked(past, member, leadership, gap):
+            return leadership.stays[0]
     # A leader that has lost its quorum, and its followers, take a while to notice that.
     at_ns = gap.since_ns + 4 * timers.longest_ns + NS
     for other, timeline in past.timelines.items():
@@ -172,13 +172,15 @@ def _leader_meanwhile(past: ClusterPast, member: str, gap: _Gap) -> Stay | None:
         if other != member and stay is not None and stay.leader != member:
             is_newer = before is not None and stay.term > before.term and stay.since_ns >= before.since_ns
             due_ns = stay.since_ns + timers.shortest_ns if is_newer else at_ns
-            is_lasting = stay.until_ns > due_ns + PROBE_NS // 2 and _has_worked(past, member, past.reign_of(stay), gap)
+            is_lasting = stay.until_ns > due_ns + PROBE_NS // 2 and _has_worked(
+                past, member, past.leadership_of(stay), gap
+            )
             if due_ns <= min(stay.until_ns, gap.until_ns) and (is_newer or is_lasting):
                 return stay
     return None
 
 
-def _has_worked(past: ClusterPast, member: str, reign: Reign, gap: _Gap) -> bool:
+def _has_worked(past: ClusterPast, member: str, leadership: LoggedLeadership, gap: _Gap) -> bool:
     """Return whether more than its term speaks for a leader during the gap. One that is frozen keeps its term, too."""
     since_ns, until_ns = gap.since_ns, gap.until_ns - NS
     is_brief = until_ns - since_ns < FIRST_PROBE_NS  # the others need not have logged anything
@@ -186,10 +188,10 @@ def _has_worked(past: ClusterPast, member: str, reign: Reign, gap: _Gap) -> bool
     is_witnessed = any(
         (past.timelines[stay.member].log.next_written_ns(since_ns) or NEVER) < min(until_ns, stay.until_ns)
         or (is_brief and stay.member not in {stay.leader, *gone})
-        for stay in reign.stays
+        for stay in leadership.stays
         if stay.member != member and stay.since_ns < since_ns and stay.until_ns > (since_ns + until_ns) // 2
     )
-    is_new = reign.since_ns > since_ns - 4 * past.timers(member).longest_ns and gap.before not in reign.stays
+    is_new = leadership.since_ns > since_ns - 4 * past.timers(member).longest_ns and gap.before not in leadership.stays
     return is_new or is_witnessed or _misses_majority(past, member, gap)
 
 
@@ -253,7 +255,7 @@ def _arrivals(past: ClusterPast, member: str, since_ns: int, until_ns: int) -> l
     ]
 
 
-def _probe_faults(past: ClusterPast, successions: list[Succession], lost: FaultTimes) -> Iterator[LoggedFault]:
+def _probe_faults(past: ClusterPast, transitions: list[LeaderTransition], lost: FaultTimes) -> Iterator[LoggedFault]:
     """Yield what the failed probes show, as far as no other fault explains them."""
     probes: dict[str, list[tuple[str, LineEntry]]] = defaultdict(list)
     for observer, timeline in past.timelines.items():
@@ -264,9 +266,9 @@ def _probe_faults(past: ClusterPast, successions: list[Succession], lost: FaultT
             if timeline.has_joined(entry.at_ns) and is_member and not is_explained:
                 probes[entry.peer].append((observer, entry))
     falls: dict[str, list[int]] = defaultdict(list)
-    for succession in successions:
-        if succession.outage is not None and succession.outage.is_proved:
-            falls[succession.old.leader].append(succession.outage.began_ns[1])
+    for transition in transitions:
+        if transition.outage is not None and transition.outage.is_proved:
+            falls[transition.old.leader].append(transition.outage.began_ns[1])
     links: dict[tuple[str, ...], list[LoggedFault]] = defaultdict(list)
     for peer, own in sorted(probes.items()):
         own.sort(key=lambda probe: probe[1].at_ns)

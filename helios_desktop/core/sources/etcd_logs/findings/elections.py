@@ -12,31 +12,31 @@ from helios_desktop.core.sources.etcd_logs.findings.stops import Downtime, Stops
 from helios_desktop.core.sources.etcd_logs.history import LoggedOutage
 from helios_desktop.core.sources.etcd_logs.timeline.entries import LineEntry, Says, heartbeat_pause_ns
 from helios_desktop.core.sources.etcd_logs.timeline.identities import Span, merge_spans
-from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, Reign
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, Stay
 
 
 @dataclass(frozen=True, slots=True)
-class Succession:
-    """The end of a reign.
+class LeaderTransition:
+    """The end of a leadership.
 
     handover: the line that shows a transfer.
-    stop:     that of the old leader, if it ended the reign
+    stop:     that of the old leader, if it ended the leadership
     """
 
-    old: Reign
+    old: LoggedLeadership
     handover: LineEntry | None = None
     outage: LoggedOutage | None = None
     stop: Downtime | None = None
 
 
-def find_successions(past: ClusterPast, stops: Stops) -> list[Succession]:
-    """Return the end of each reign that the logs show."""
-    found = (_succession(past, stops, reign) for reign in past.reigns)
-    return [succession for succession in found if succession is not None]
+def find_transitions(past: ClusterPast, stops: Stops) -> list[LeaderTransition]:
+    """Return the end of each leadership that the logs show."""
+    found = (_transition(past, stops, leadership) for leadership in past.leaderships)
+    return [transition for transition in found if transition is not None]
 
 
-def _succession(past: ClusterPast, stops: Stops, old: Reign) -> Succession | None:
+def _transition(past: ClusterPast, stops: Stops, old: LoggedLeadership) -> LeaderTransition | None:
     new = old.following
     if new is not None and is_split(past, old, new):
         return None
@@ -44,12 +44,12 @@ def _succession(past: ClusterPast, stops: Stops, old: Reign) -> Succession | Non
     joined_ns = max(stay.since_ns for stay in old.stays if stay is old.stays[0] or stay.since_ns <= end_ns)
     stop = stops.during(old.leader, joined_ns + 1, end_ns + DELAY_NS)
     if new is not None and (handover := _handover(past, old, new)):
-        return Succession(old, handover, stop=stop)
+        return LeaderTransition(old, handover, stop=stop)
     outage = _outage(past, stops, old, stop)
-    return None if new is None and outage is None else Succession(old, None, outage, stop)
+    return None if new is None and outage is None else LeaderTransition(old, None, outage, stop)
 
 
-def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) -> LoggedOutage | None:
+def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downtime | None) -> LoggedOutage | None:
     new = old.following
     end_ns = NEVER if new is None else new.since_ns
     last_ns = min(max(stay.until_ns for stay in old.stays), end_ns)
@@ -93,7 +93,9 @@ def _outage(past: ClusterPast, stops: Stops, old: Reign, stop: Downtime | None) 
     return LoggedOutage(began, (max(min(first_ns, lasted_ns), began[0]), last_ns), is_proved=is_proved)
 
 
-def _without_leader_until(past: ClusterPast, stops: Stops, old: Reign, since_ns: int, end_ns: int) -> list[int]:
+def _without_leader_until(
+    past: ClusterPast, stops: Stops, old: LoggedLeadership, since_ns: int, end_ns: int
+) -> list[int]:
     """Return until when each voter kept campaigning or was down, the latest first, and `end_ns` at most."""
     times = []
     for member in past.config(old.leader, since_ns).voters | {old.leader}:
@@ -108,25 +110,25 @@ def _without_leader_until(past: ClusterPast, stops: Stops, old: Reign, since_ns:
     return sorted(times, reverse=True)
 
 
-def is_split(past: ClusterPast, old: Reign, new: Reign) -> bool:
+def is_split(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -> bool:
     """Return whether the new leader forced a cluster of its own, while the old one went on."""
     return new.is_forced and new.leader != old.leader and _goes_on(past, old, new.since_ns)
 
 
-def _goes_on(past: ClusterPast, reign: Reign, at_ns: int = 0) -> bool:
+def _goes_on(past: ClusterPast, leadership: LoggedLeadership, at_ns: int = 0) -> bool:
     """Return whether a member still had this leader well after the others had lost it, and after `at_ns`."""
-    stays = reign.last_stays
+    stays = leadership.last_stays
     lost_ns = max([at_ns, *(stay.left.at_ns for stay in stays if stay.left)])
-    after_ns = lost_ns + 4 * past.timers(reign.leader).longest_ns
+    after_ns = lost_ns + 4 * past.timers(leadership.leader).longest_ns
     return any(stay.left is None and stay.until_ns > after_ns for stay in stays)
 
 
-def _is_won(old: Reign, new: Reign) -> bool:
+def _is_won(old: LoggedLeadership, new: LoggedLeadership) -> bool:
     """Return whether a majority of the old cluster gave up its leader, and no other one can lie between the two."""
     return new.elected is not None and new.term <= old.term + 1 and not new.is_forced and _is_contested(old, new)
 
 
-def _has_voters(past: ClusterPast, new: Reign) -> bool:
+def _has_voters(past: ClusterPast, new: LoggedLeadership) -> bool:
     """Return whether another member took part. One that has forced a cluster of its own elects itself."""
     if any(stay.member != new.leader for stay in new.stays):
         return True
@@ -134,7 +136,7 @@ def _has_voters(past: ClusterPast, new: Reign) -> bool:
     return any(entry.says is Says.GOT_VOTE and entry.peer != new.leader for entry in entries)
 
 
-def _is_contested(old: Reign, new: Reign) -> bool:
+def _is_contested(old: LoggedLeadership, new: LoggedLeadership) -> bool:
     """Return whether the election was no transfer. Without pre-votes, the log of a voter does not show that."""
     if any(stay.pre_vote for stay in new.stays) or any(has_timed_out(stay) for stay in old.last_stays):
         return True
@@ -148,7 +150,7 @@ def has_timed_out(stay: Stay) -> bool:
     return stay.left is not None and stay.left.says in {Says.PRE_CANDIDATE, Says.CANDIDATE, Says.STEPPED_DOWN}
 
 
-def _handover(past: ClusterPast, old: Reign, new: Reign) -> LineEntry | None:
+def _handover(past: ClusterPast, old: LoggedLeadership, new: LoggedLeadership) -> LineEntry | None:
     if new.term != old.term + 1:
         return None
     recent_ns = new.since_ns - past.timers(old.leader).shortest_ns
@@ -180,8 +182,8 @@ def pause_began(past: ClusterPast, leader: str, sent_ns: int) -> Span:
     return sent_ns - margin_ns, sent_ns + heartbeat_ns + margin_ns
 
 
-def _own_account(past: ClusterPast, old: Reign, end_ns: int) -> Iterator[Span]:
-    """Yield when the reign ended according to the log of the leader."""
+def _own_account(past: ClusterPast, old: LoggedLeadership, end_ns: int) -> Iterator[Span]:
+    """Yield when the leadership ended according to the log of the leader."""
     own, timers = old.own, past.timers(old.leader)
     if own is None or own.left is None:
         return
@@ -207,7 +209,7 @@ def is_deposed(stay: Stay | None) -> bool:
     return stay is not None and stay.left is not None and "Resp message" in stay.left.line.msg
 
 
-def _losses(past: ClusterPast, stops: Stops, old: Reign, last_ns: int, end_ns: int) -> list[Span]:
+def _losses(past: ClusterPast, stops: Stops, old: LoggedLeadership, last_ns: int, end_ns: int) -> list[Span]:
     """Return when each voter lost the leader for good, the first one first. The leader counts if it gave up."""
     stays = {stay.member: stay for stay in old.last_stays}
     losses = []

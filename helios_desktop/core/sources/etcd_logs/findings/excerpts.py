@@ -41,7 +41,7 @@ def _mismatches(past: ClusterPast, timeline: Timeline, known: FaultTimes) -> Ite
 
 def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[LoggedFault]:
     """Yield the time before the first leader that any log shows, if the members that ran kept looking for one."""
-    end_ns = min((reign.since_ns for reign in past.reigns), default=NEVER)
+    end_ns = min((leadership.since_ns for leadership in past.leaderships), default=NEVER)
     seeking: dict[str, list[LineEntry]] = {}
     for member, timeline in past.timelines.items():
         signs = timeline.campaigns(0, end_ns - DELAY_NS)
@@ -51,7 +51,7 @@ def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[Logg
         is_new = not timeline.has_joined(signs[0].at_ns) or any(entry.term == 1 for entry in signs)
         needed = STARTING_CAMPAIGNS if any(run.is_begin_seen for run in timeline.runs[:1]) else 2
         is_lasting = signs[-1].line.last_ns - signs[0].line.first_ns >= past.timers(member).shortest_ns
-        if is_lasting and sum(entry.line.count for entry in signs) >= needed and not (is_new and past.reigns):
+        if is_lasting and sum(entry.line.count for entry in signs) >= needed and not (is_new and past.leaderships):
             seeking[member] = signs
     if not seeking:
         return
@@ -70,12 +70,12 @@ def _without_first_leader(past: ClusterPast, known: FaultTimes) -> Iterator[Logg
 
 def _first_change(past: ClusterPast) -> Iterator[LoggedFault]:
     """Yield a change of the leader with which the logs begin, as they do after `grep leader`."""
-    for reign in past.reigns[:1]:
-        stay = reign.stays[0]
+    for leadership in past.leaderships[:1]:
+        stay = leadership.stays[0]
         entries = past.timelines[stay.member].log.between(stay.run.since_ns, stay.since_ns)
         lost = next((entry for entry in entries if entry.says is Says.LOST), None)
-        if lost is not None and lost.peer != reign.leader:
-            old, new = past.name(lost.peer), past.name(reign.leader)
+        if lost is not None and lost.peer != leadership.leader:
+            old, new = past.name(lost.peer), past.name(leadership.leader)
             text = f"{past.name(stay.member)} lost the leader {old}. The lines before that are missing."
             lines, detail = (lost.line, stay.first.line), f"leadership moved from {old} to {new}"
             yield LoggedFault("leader_change", (), lost.at_ns, stay.since_ns, text, lines, detail=detail)

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.etcd_logs.findings.elections import (
-    Succession,
+    LeaderTransition,
     contact_ended,
     has_timed_out,
     pause_began,
@@ -19,7 +19,7 @@ from helios_desktop.core.sources.etcd_logs.findings.elections import (
 from helios_desktop.core.sources.etcd_logs.findings.stops import Stops
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedOutage
 from helios_desktop.core.sources.etcd_logs.timeline.identities import Span
-from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, Reign
+from helios_desktop.core.sources.etcd_logs.timeline.leaders import DELAY_NS, ClusterPast, LoggedLeadership
 from helios_desktop.core.sources.etcd_logs.timeline.members import NEVER, Stay
 
 
@@ -27,7 +27,7 @@ class _Absence(NamedTuple):
     """A time in which a follower had no contact with the leader, or the leader sent nothing.
 
     until_ns: it lasted at least until then
-    is_back:  the member then went on in the same reign
+    is_back:  the member then went on in the same leadership
     """
 
     member: str
@@ -37,22 +37,22 @@ class _Absence(NamedTuple):
 
 
 def find_interruptions(
-    past: ClusterPast, stops: Stops, successions: Sequence[Succession], pauses: Sequence[LoggedFault]
+    past: ClusterPast, stops: Stops, transitions: Sequence[LeaderTransition], pauses: Sequence[LoggedFault]
 ) -> Iterator[LoggedOutage]:
-    """Yield the outages within each reign. `pauses` are those that leaders measured themselves, in order of time."""
+    """Yield the outages within each leadership. `pauses` are those that leaders measured themselves, in order of time."""
     ends_ns = {
-        succession.old: succession.outage.began_ns[1] for succession in successions if succession.outage is not None
+        transition.old: transition.outage.began_ns[1] for transition in transitions if transition.outage is not None
     }
-    for reign in past.reigns:
-        end_ns = ends_ns.get(reign, NEVER if reign.following is None else reign.following.since_ns)
-        absences = [*_of_leader(past, reign, pauses), *_of_followers(past, stops, reign, end_ns)]
+    for leadership in past.leaderships:
+        end_ns = ends_ns.get(leadership, NEVER if leadership.following is None else leadership.following.since_ns)
+        absences = [*_of_leader(past, leadership, pauses), *_of_followers(past, stops, leadership, end_ns)]
         yield from _without_quorum(
-            past, reign, [absence for absence in absences if absence.began[1] < absence.until_ns], end_ns
+            past, leadership, [absence for absence in absences if absence.began[1] < absence.until_ns], end_ns
         )
 
 
-def _of_leader(past: ClusterPast, reign: Reign, pauses: Sequence[LoggedFault]) -> Iterator[_Absence]:
-    if (own := reign.own) is None:
+def _of_leader(past: ClusterPast, leadership: LoggedLeadership, pauses: Sequence[LoggedFault]) -> Iterator[_Absence]:
+    if (own := leadership.own) is None:
         return
     first, last = (
         bisect_left(pauses, at_ns, key=lambda fault: fault.since_ns) for at_ns in (own.since_ns, own.until_ns)
@@ -61,15 +61,15 @@ def _of_leader(past: ClusterPast, reign: Reign, pauses: Sequence[LoggedFault]) -
         if pause.members == (past.name(own.member),) and pause.until_ns is not None:
             # If the others had replaced it, it would soon have stepped down, and none would have returned to it.
             has_stayed = own.until_ns > pause.until_ns + 2 * past.timers(own.member).longest_ns + DELAY_NS
-            is_back = has_stayed or reign.stays[-1].since_ns > pause.until_ns - DELAY_NS
+            is_back = has_stayed or leadership.stays[-1].since_ns > pause.until_ns - DELAY_NS
             yield _Absence(own.member, pause_began(past, own.member, pause.since_ns), pause.until_ns, is_back)
 
 
-def _of_followers(past: ClusterPast, stops: Stops, reign: Reign, end_ns: int) -> Iterator[_Absence]:
+def _of_followers(past: ClusterPast, stops: Stops, leadership: LoggedLeadership, end_ns: int) -> Iterator[_Absence]:
     stays: dict[str, list[Stay]] = defaultdict(list)
-    for stay in reign.stays:
+    for stay in leadership.stays:
         stays[stay.member].append(stay)
-    for member in sorted(past.names.keys() - {reign.leader}):
+    for member in sorted(past.names.keys() - {leadership.leader}):
         own = stays[member]
         for stay, after in zip(own, [*own[1:], None], strict=False):
             if stay.left is not None and has_timed_out(stay):
@@ -79,7 +79,7 @@ def _of_followers(past: ClusterPast, stops: Stops, reign: Reign, end_ns: int) ->
                 last = [stay.left, *past.timelines[member].campaigns(stay.left.at_ns, until_ns)][-1].line
                 is_known = until_ns - last.last_ns < 2 * past.timers(member).longest_ns + NS
                 yield _Absence(member, began, until_ns if is_known else last.last_ns, is_known and back_ns is not None)
-        at_ns = reign.since_ns
+        at_ns = leadership.since_ns
         while (stop := stops.during(member, at_ns, end_ns)) is not None:
             at_ns = stop.until_ns
             later = own[bisect_left(own, at_ns, key=lambda stay: stay.since_ns) :][:1]
@@ -87,13 +87,15 @@ def _of_followers(past: ClusterPast, stops: Stops, reign: Reign, end_ns: int) ->
             yield _Absence(member, stop.ended, back_ns or at_ns, back_ns is not None)
 
 
-def _without_quorum(past: ClusterPast, reign: Reign, absences: list[_Absence], end_ns: int) -> Iterator[LoggedOutage]:
-    """Yield the times in which the absences added up to an outage, if the reign went on afterwards."""
+def _without_quorum(
+    past: ClusterPast, leadership: LoggedLeadership, absences: list[_Absence], end_ns: int
+) -> Iterator[LoggedOutage]:
+    """Yield the times in which the absences added up to an outage, if the leadership went on afterwards."""
 
     def blocks(some: Sequence[_Absence], at_ns: int) -> bool:
         members = {absence.member for absence in some}
-        voters = members & past.config(reign.leader, at_ns).voters
-        return reign.leader in members or len(voters) >= past.blocking(reign.leader, at_ns)
+        voters = members & past.config(leadership.leader, at_ns).voters
+        return leadership.leader in members or len(voters) >= past.blocking(leadership.leader, at_ns)
 
     edges = sorted(
         (at_ns, absence) for absence in absences for at_ns in (absence.began[1], absence.until_ns) if at_ns < end_ns
@@ -115,5 +117,5 @@ def _without_quorum(past: ClusterPast, reign: Reign, absences: list[_Absence], e
                 )
                 slack_ns = max(past.timelines[absence.member].log.slack_ns for absence in changed if absence.is_back)
                 ended = (max(since_ns, at_ns - DELAY_NS - slack_ns), at_ns + slack_ns)
-                yield LoggedOutage((max(low_ns, reign.since_ns), max(since_ns, reign.since_ns)), ended)
+                yield LoggedOutage((max(low_ns, leadership.since_ns), max(since_ns, leadership.since_ns)), ended)
             since_ns = None

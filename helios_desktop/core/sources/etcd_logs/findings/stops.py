@@ -225,11 +225,16 @@ class Stops:
 
     def _missed(self, stay: Stay, silent: Span) -> tuple[Span, LineEntry] | None:
         """Return when a silent member ended at the latest, if the others lost their leader meanwhile, and that line."""
-        reign, timers = self._past.reign_of(stay), self._past.timers(stay.member)
-        left = [stay.left for stay in reign.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
+        leadership, timers = self._past.leadership_of(stay), self._past.timers(stay.member)
+        left = [stay.left for stay in leadership.last_stays if stay.left and silent[0] < stay.left.at_ns <= silent[1]]
         stepped_down = [entry for entry in left if entry.says is Says.STEPPED_DOWN]
         # One follower alone can have lost a leader that still led the others.
-        if stay.member != stay.leader and not stepped_down and reign.own is not None and reign.own.until_ns > silent[1]:
+        if (
+            stay.member != stay.leader
+            and not stepped_down
+            and leadership.own is not None
+            and leadership.own.until_ns > silent[1]
+        ):
             return None
         if not (left := stepped_down or sorted(left, key=lambda entry: entry.at_ns)):
             return None

@@ -28,7 +28,7 @@ _SIGNS_OF_LIFE: Final = frozenset(
 
 
 @dataclass(eq=False)
-class Reign:
+class LoggedLeadership:
     """One leader in one term. `stays` are those of all members with it, the earliest first.
 
     elected: when it won. None if no log shows the election, but only its result
@@ -38,7 +38,7 @@ class Reign:
     leader: str
     stays: list[Stay] = field(default_factory=list)
     elected: Span | None = None
-    following: "Reign | None" = None
+    following: "LoggedLeadership | None" = None
 
     @property
     def since_ns(self) -> int:
@@ -72,8 +72,8 @@ class ClusterPast:
         setbacks = [setback for timeline in self.timelines.values() for setback in _setbacks(timeline)]
         self.setbacks = [(member, run, before) for member, run, before in setbacks if not _is_above(run, before)]
         self.clocks_set_back = sorted({self.name(member) for member, run, before in setbacks if _is_above(run, before)})
-        self.reigns = self._reigns()
-        self._reign_of = {stay: reign for reign in self.reigns for stay in reign.stays}
+        self.leaderships = self._leaderships()
+        self._leadership_of = {stay: leadership for leadership in self.leaderships for stay in leadership.stays}
         self._configs = {member: _configs(timeline) for member, timeline in self.timelines.items()}
         self._all_configs = sorted((item for own in self._configs.values() for item in own), key=lambda item: item[0])
         self._first_config = self._guess_config()
@@ -94,9 +94,9 @@ class ClusterPast:
         timeline = self.timelines.get(member)
         return (timeline and timeline.timers) or self._timers
 
-    def reign_of(self, stay: Stay) -> Reign:
-        """Return the reign that a stay belongs to."""
-        return self._reign_of[stay]
+    def leadership_of(self, stay: Stay) -> LoggedLeadership:
+        """Return the leadership that a stay belongs to."""
+        return self._leadership_of[stay]
 
     def next_sign_of_life(self, member: str, after_ns: int) -> int | None:
         """Return when a peer next got a message or a connection from that member."""
@@ -141,20 +141,20 @@ class ClusterPast:
         earlier |= {entry.peer for entry in entries if entry.says in {Says.ASKED, Says.LOST} and entry.at_ns < first_ns}
         return MemberIds((first.voters | earlier) - added, first.learners - added)
 
-    def _reigns(self) -> list[Reign]:
+    def _leaderships(self) -> list[LoggedLeadership]:
         # After a restore, the terms begin again.
         epochs = sorted(run.since_ns for member, run, before in self.setbacks if self._is_restored(member, run, before))
-        found: dict[tuple[int, int, str], Reign] = {}
+        found: dict[tuple[int, int, str], LoggedLeadership] = {}
         stays = (stay for timeline in self.timelines.values() for stay in timeline.stays)
         for stay in sorted(stays, key=lambda stay: stay.since_ns):
             key = (bisect_right(epochs, stay.since_ns), stay.term, stay.leader)
-            found.setdefault(key, Reign(stay.term, stay.leader)).stays.append(stay)
-        reigns = [found[key] for key in sorted(found, key=lambda key: (*key[:2], found[key].since_ns))]
-        for reign in reigns:
-            reign.elected = self._elected(reign)
-        for reign, following in pairwise(reigns):
-            reign.following = following
-        return reigns
+            found.setdefault(key, LoggedLeadership(stay.term, stay.leader)).stays.append(stay)
+        leaderships = [found[key] for key in sorted(found, key=lambda key: (*key[:2], found[key].since_ns))]
+        for leadership in leaderships:
+            leadership.elected = self._elected(leadership)
+        for leadership, following in pairwise(leaderships):
+            leadership.following = following
+        return leaderships
 
     def _is_restored(self, member: str, run: Run, before: Run) -> bool:
         """Return whether the member then took part in an election for a term that it had been in before."""
@@ -162,8 +162,8 @@ class ClusterPast:
         index = bisect_left(stays, run.since_ns, key=lambda stay: stay.since_ns)
         return index < len(stays) and stays[index].ballot is not None and stays[index].term <= before.term
 
-    def _elected(self, reign: Reign) -> Span | None:
-        for stay in sorted(reign.stays, key=lambda stay: stay.first.says is not Says.LEADER):
+    def _elected(self, leadership: LoggedLeadership) -> Span | None:
+        for stay in sorted(leadership.stays, key=lambda stay: stay.first.says is not Says.LEADER):
             slack_ns = self.timelines[stay.member].log.slack_ns
             if stay.first.says is Says.LEADER:
                 return stay.since_ns - slack_ns, stay.since_ns + slack_ns
