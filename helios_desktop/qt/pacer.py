@@ -16,7 +16,7 @@ from helios_desktop.core.model.observation import Kind, Observation
 FRAME_MS: Final = 100
 QUIET_MS: Final = 200
 COALESCE_MS: Final = 80
-"""After this time without messages, wait a moment for others, and draw them together."""
+"""After `QUIET_MS` without messages, wait this long for others, and draw them together."""
 AGE_MS: Final = 1040
 """Ages are repainted although no message arrives: a silent cluster must show it.
 
@@ -32,7 +32,7 @@ _log = logging.getLogger(__name__)
 
 
 class Pacer(QObject):
-    """Calls each panel's `refresh` when there is new data, and at least once per second to update the ages.
+    """Calls each panel's `refresh` when there is new data, and every `AGE_MS` or `CALM_MS` to update the ages.
 
     `refresh` must be cheap if nothing has changed. It is not called while the panel is hidden or the window is
     minimised; all panels are refreshed when the window is shown again.

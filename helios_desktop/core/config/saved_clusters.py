@@ -1,4 +1,4 @@
-"""The saved clusters of the user: `saved_clusters.toml`, which people may edit, too.
+"""The saved clusters of the user: `profiles.toml`, which people may edit, too.
 
     [profiles.prod]
     name = "Production"

@@ -1,1 +1,1 @@
-"""Files for other people and programs: the timeline as CSV, JSON Lines or a log, and the HTML report."""
+"""Files for other people and programs: the timeline as CSV, Markdown, JSON Lines or a log, and the HTML report."""

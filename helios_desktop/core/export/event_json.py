@@ -25,7 +25,7 @@ _decode_json: Final[Callable[[str], Any]] = msgspec.json.Decoder().decode
 
 
 def event_record(event: Event) -> dict[str, object]:
-    """Return the event as a JSON object. Its keys are a contract.
+    """Return the event as a JSON object. Scripts read its keys, so the changelog lists each change.
 
     `timestamp` is the gateway's own text, or the time of receipt if it sent none. These keys are optional: `extra`, if
     the gateway sent more than `data` has; `derived`, which is true if the event was inferred; `evidence`, the

@@ -97,7 +97,7 @@ class ExportRequest:
     """Options of an export.
 
     event_filter:   selects the events; for `frames` it selects the observations that caused them
-    zone:           time zone for CSV and log; None for local time
+    zone:           time zone for CSV, Markdown and log; None for local time
     exported_at_ns: the current time, for the metadata
     is_complete:    False if the export ended before the requested time, or if `rows` are only the newest matches
     rows:           what a timeline shows with that filter, to be written instead of the events

@@ -89,7 +89,6 @@ class GraphReading(NamedTuple):
 
     An old value is dimmed; a `high` one is drawn like a warning.
     extreme: "peak" or "lowest" if it is not the latest value; point: its time in seconds since the epoch, and itself
-    stands_out: the extreme is far from what is usual, and not one of many like it
     """
 
     value: str = ""
@@ -100,7 +99,6 @@ class GraphReading(NamedTuple):
     is_critical: bool = False
     extreme: str = ""
     point: tuple[float, float] | None = None
-    stands_out: bool = False
 
 
 class ShownLine(NamedTuple):
@@ -316,7 +314,6 @@ class GraphRow:
             is_high=value > self.definition.high,
             extreme="lowest" if sign < 0 else "peak",
             point=(at_s, value),
-            stands_out=value > self.definition.high or max(value, usual_value) > 2 * min(value, usual_value),
         )
 
     def _fit_axis(self) -> AxisRange:

@@ -1,1 +1,1 @@
-"""The open and the saved clusters, as Qt objects that widgets can follow."""
+"""The menu of the open clusters, and the rows of the saved clusters on the start page."""

@@ -394,10 +394,10 @@ def pretty(text: str) -> str:
     return shown[:MAX_CHARACTERS] + "\n… cut. “Copy message” copies all of it."
 
 
-def short_time(at_ns: int | None, now_ns: int, times: TimeStyle, *, tenths: bool = False) -> str:
+def short_time(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
     """Return `03:12:09`, on another day `23 Dec 03:12`, or an age; "" if it is unknown."""
     if at_ns is None:
         return ""
     if times is TimeStyle.RELATIVE:
         return f"{age_text(now_ns - at_ns)} ago"
-    return row_time_text(at_ns, now_ns, times, digits=1 if tenths else 0)
+    return row_time_text(at_ns, now_ns, times, digits=0)

@@ -28,7 +28,6 @@ from helios_desktop.qt.widgets.labels import make_label
 
 _WIDTH_PX: Final = 200
 _NUMBER_PX: Final = 64
-_MAX_SEGMENTS: Final = 5
 _NO_LIMIT: Final = 1e9
 
 OnChange = Callable[[Any], None]
@@ -91,16 +90,9 @@ def _switch(on_change: OnChange) -> Control:
 
 
 def _choice(values: Sequence[str], titles: Mapping[str, str], on_change: OnChange) -> Control:
-    if len(values) <= _MAX_SEGMENTS:
-        segments = Segments({value: titles.get(value, value) for value in values})
-        segments.chosen.connect(on_change)
-        return Control(segments, segments.show_value)
-    combo = _Combo()
-    combo.setFixedWidth(_WIDTH_PX)
-    for value in values:
-        combo.addItem(titles.get(value, value), value)
-    combo.activated.connect(lambda index: on_change(combo.itemData(index)))
-    return Control(combo, lambda value: combo.setCurrentIndex(combo.findData(value)))
+    segments = Segments({value: titles.get(value, value) for value in values})
+    segments.chosen.connect(on_change)
+    return Control(segments, segments.show_value)
 
 
 def _number(minimum: float | None, maximum: float | None, digits: int, unit: str, on_change: OnChange) -> Control:

@@ -1,6 +1,6 @@
 """The style sheet of the window, and its sizes.
 
-Rules select by class or by the `kind` property, which is set once when a widget is created.
+Rules select by class or by the `kind` property. To change that of a visible widget, use `show_kind`.
 """
 
 from string import Template
@@ -52,18 +52,13 @@ QPushButton:disabled, QToolButton:disabled, QComboBox:disabled {
     background: ${dialog_button}; color: ${text_tertiary};
 }
 QPushButton:focus, QToolButton:focus, QComboBox:focus { border-color: ${accent}; outline: none; }
-QPushButton[kind="quiet"], QToolButton[kind="quiet"] {
-    background: transparent; color: ${text_secondary};
-}
-QPushButton[kind="quiet"]:hover, QToolButton[kind="quiet"]:hover { background: ${dialog_button}; color: ${text}; }
+QPushButton[kind="quiet"] { background: transparent; color: ${text_secondary}; }
+QPushButton[kind="quiet"]:hover { background: ${dialog_button}; color: ${text}; }
 QPushButton[kind="back"] {
     background: transparent; color: ${text}; padding: 0; min-height: 14px; text-decoration: underline;
 }
 QComboBox[kind="field"] { background: ${field}; border: 1px solid ${field_line}; padding: 1px 10px; }
 QComboBox[kind="field"]:focus { border: 2px solid ${accent}; padding: 0 9px; }
-QComboBox:editable, QComboBox QLineEdit { background: ${field}; }
-QComboBox:editable { border: 1px solid ${field_line}; }
-QComboBox QLineEdit { border: none; padding: 0; }
 QComboBox::drop-down { border: none; width: 22px; }
 QComboBox::down-arrow { image: url(icons:arrow_${name}.svg); width: 10px; height: 10px; }
 QToolButton::menu-indicator {
@@ -111,7 +106,7 @@ QTextBrowser[kind="page"], QTextBrowser[kind="page"]:focus { border: none; }
 QAbstractItemView { outline: none; }
 QTableView[kind="ledger"]::item { padding: 0 6px; }
 QTableView:focus, QTreeView:focus, QListView:focus, QPlainTextEdit:focus, QTextEdit:focus { border-color: ${accent}; }
-QTableView[kind="timeline"], QTreeView[kind="timeline"], QListView[kind="timeline"] { border: none; }
+QTreeView[kind="timeline"], QListView[kind="timeline"] { border: none; }
 QPlainTextEdit[kind="preview"] { background: ${field}; border: 1px solid ${hairline}; border-radius: ${radius}px; }
 QFrame[kind="segments"] { border: 1px solid ${field_line}; border-radius: ${radius}px; background: transparent; }
 QPushButton[kind="segment"] {

@@ -188,11 +188,8 @@ def is_production(environment: str) -> bool:
     return environment.strip().upper().startswith(_PRODUCTION)
 
 
-def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme, colour: str = "") -> float:
+def draw_environment(painter: QPainter, at: QPointF, word: str, theme: Theme) -> float:
     """Draw the environment label of a cluster: filled for production, otherwise outlined. Return where it ends."""
-    if colour:
-        fill, text = environment_colours(theme, word, colour)
-        return _draw_label(painter, at, word, text, fill)
     if is_production(word):
         return _draw_label(painter, at, word, theme.text, theme.mark)
     return _draw_label(painter, at, word, theme.text_secondary)

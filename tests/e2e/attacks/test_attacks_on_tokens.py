@@ -16,8 +16,6 @@ from tests.e2e.attacks.witness import attacked
 
 pytestmark = pytest.mark.slow
 
-EXPIRED, REVOKED = 4401, 4403
-
 
 def encoded(part: Any) -> str:
     """A part of a token."""

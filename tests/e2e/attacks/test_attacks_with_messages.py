@@ -14,7 +14,7 @@ from tests.e2e.attacks.witness import attacked
 pytestmark = pytest.mark.slow
 
 DEEP = 10_000
-TOO_MANY, WRONG, NO_TEXT, TOO_BIG = 4429, 1002, 1007, 1009
+NO_TEXT, TOO_BIG = 1007, 1009
 
 
 @pytest.mark.parametrize("request_type", ["ping", "unsubscribe"])

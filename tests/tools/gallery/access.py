@@ -103,11 +103,11 @@ def _is_part(widget: QWidget) -> bool:
 
 
 def _has_another_way(widget: QWidget) -> bool:
-    """The two buttons in a dock's title stand in a menu, too. Of several choices one is reached, and arrows go on."""
+    """Tab reaches one button of a group of choices, and the arrow keys reach the others."""
     group = widget.group() if isinstance(widget, QAbstractButton) else None
     if group is not None and group.exclusive():
         return any(button.focusPolicy().value & _BY_TAB for button in group.buttons())
-    return widget.property("kind") == "title" or isinstance(widget, QRadioButton)
+    return isinstance(widget, QRadioButton)
 
 
 def _panel_of(widget: QWidget) -> QWidget | None:

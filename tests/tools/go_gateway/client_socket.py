@@ -1,4 +1,4 @@
-"""A WebSocket connection of the stub (wire.md §2, "Keep-alive" and "Closing")."""
+"""A WebSocket connection of the stub (wire.md §2, "Keepalive" and "Closing")."""
 
 import asyncio
 import json

@@ -8,7 +8,6 @@ from msgspec import Struct
 from helios_desktop.core.cluster.state import ClusterState, NodeState, observers_by_node
 from helios_desktop.core.model.health import MemberHealth, Reachability
 from helios_desktop.core.model.messages import Stats
-from helios_desktop.core.model.report import Role
 
 HIGH_LAG: Final = 1_000
 """A lag of fewer entries is not worth mentioning. Our choice of a round number."""
@@ -93,23 +92,6 @@ def find_links(state: ClusterState) -> tuple[Link, ...]:
             )
         )
     return tuple(links)
-
-
-def commit_latency_ms(state: ClusterState) -> float | None:
-    """Return the median round trip that a write waits for: that to the slowest follower of the fastest majority.
-
-    None if too few followers have a known round trip.
-    """
-    health = state.health
-    latencies = sorted(
-        link.latency_ms
-        for link in find_links(state)
-        if link.health in (LinkHealth.HEALTHY, LinkHealth.DEGRADED)
-        and link.latency_ms is not None
-        and health.members[link.target].role is not Role.LEARNER
-    )
-    needed = 0 if health.votes is None else health.votes.quorum - 1
-    return latencies[needed - 1] if 0 < needed <= len(latencies) else None
 
 
 def _link_health(member: MemberHealth, node: NodeState) -> tuple[LinkHealth, str]:

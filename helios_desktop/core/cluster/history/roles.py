@@ -11,7 +11,7 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS, Spans
+from helios_desktop.core.cluster.health.role_spans import Spans
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
@@ -57,14 +57,6 @@ def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
         for span, until_ns in zip(spans, ends_ns, strict=False)
         if span.role is not None and until_ns > span.since_ns
     )
-
-
-def known_since_ns(state: ClusterState, node: str) -> int | None:
-    """Return the start of the known history of `node`: its membership and its roles. None if nothing is known."""
-    node_spans = state.role_spans.get(node, ())
-    if len(node_spans) >= MAX_ROLE_SPANS:
-        return node_spans[0].since_ns  # older spans were dropped
-    return min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=None)
 
 
 def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:

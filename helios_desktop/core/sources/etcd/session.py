@@ -1,7 +1,7 @@
 """Watches one etcd member: reads its status every second, its metrics every 2 s, and the member list if it may differ.
 
-The two are read independently, because each can hang while the other responds. If neither does, a TCP handshake shows
-whether the machine is there. `SessionOptions.pace` multiplies both periods.
+Status and metrics are read independently, because each can hang while the other responds. If neither does, a TCP
+handshake shows whether the machine is there. `SessionOptions.pace` multiplies both periods.
 """
 
 import asyncio

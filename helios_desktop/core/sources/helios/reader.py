@@ -1,7 +1,7 @@
 """Reads the frames and REST responses of a Helios gateway. Pure.
 
-One connection keeps the order of its frames, but a gateway writes to it from several goroutines (wire.md §2,
-"Ordering"), so one status can overtake another. Only the demo gateway numbers its messages. For others the server's
+One connection keeps the order of its frames, but a gateway writes to it from several goroutines,
+so one status can overtake another. Only the demo gateway numbers its messages. For others the server's
 clock and the uptime of the node show the order.
 """
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 from hypothesis import given
 
-from helios_desktop.core.cluster.health.replication import LinkHealth, commit_latency_ms, find_links
+from helios_desktop.core.cluster.health.replication import LinkHealth, find_links
 from helios_desktop.core.model.observation import Observation
 from tests.core.cluster.reporting import report, viewed, watched
 from tests.core.cluster.scene import NS, START_S, THREE, Scene, captured, latency, peer, three_live
@@ -96,18 +96,3 @@ def test_members_without_a_leader_have_no_links() -> None:
     for node in THREE:
         scene.status(node, leader="")
     assert find_links(viewed(scene)) == ()
-
-
-def test_write_waits_for_the_fastest_majority() -> None:
-    scene = Scene()
-    scene.live("node1")
-    scene.status("node1", "Leader")
-    for lost, expected in (((), 0.8), (("node2",), 300), (("node2", "node3"), None)):
-        scene.wait(5)
-        scene.status("node1", "Leader")
-        peers = (
-            peer(node, p50=p50) | {"last_contact_unix": START_S if node in lost else scene.now_ns // NS}
-            for node, p50 in (("node2", 0.8), ("node3", 300))
-        )
-        scene.frame("node1", "latency", latency(*peers))
-        assert commit_latency_ms(viewed(scene)) == expected

@@ -4,8 +4,8 @@ from collections.abc import Mapping
 
 from helios_desktop.core.cluster.checkpoint import restore, store
 from helios_desktop.core.cluster.health.role_spans import MAX_REMOVED, MAX_ROLE_SPANS, Spans, update_role_spans
-from helios_desktop.core.cluster.history.roles import known_since_ns, role_intervals
-from helios_desktop.core.cluster.state import ClusterState, NodeState
+from helios_desktop.core.cluster.history.roles import role_intervals
+from helios_desktop.core.cluster.state import NodeState
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.report import Role
@@ -120,14 +120,12 @@ def test_last_of_two_roles_at_the_same_time_is_kept() -> None:
     ]
 
 
-def test_oldest_roles_of_a_node_are_dropped_and_unknown_afterwards() -> None:
+def test_oldest_roles_of_a_node_are_dropped() -> None:
     spans: Mapping[str, Spans] = {}
     for at_ns in range(MAX_ROLE_SPANS + 10):
         spans = seen(spans, at_ns, at_ns, steady=Role.FOLLOWER, unstable=Role.CANDIDATE)
     assert (len(spans["unstable"]), len(spans["steady"])) == (MAX_ROLE_SPANS, 1)
-    state = ClusterState(role_spans=spans)
-    assert [known_since_ns(state, node) for node in ("unstable", "steady", "missing")] == [10, 0, 0]
-    assert known_since_ns(ClusterState(), "missing") is None
+    assert [spans[node][0].since_ns for node in ("unstable", "steady")] == [10, 0]
 
 
 def test_role_history_of_the_nodes_removed_first_is_dropped() -> None:
