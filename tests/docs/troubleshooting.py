@@ -106,7 +106,7 @@ helios-desktop doctor
 |---|---|
 | The window needs system libraries | run the command that the message names: it installs what is missing |
 | There is no display | specify a cluster for the terminal view, or use `--screenshot FILE` |
-| No keyring is available | install and unlock one, or sign in again at each start |
+| No keyring found | install and unlock one, or sign in again at each start |
 | less than 1 GB free | free some space: until then, nothing is recorded |
 
 ## A bug report

@@ -3,7 +3,7 @@
 Recorders watch independently, so they can disagree about anything, including the time. An alert therefore matches the
 unresolved entry with its key, and waits are counted in checks.
 
-- The sender enters at once what it sees begin, worsen or end. A standby enters what is still missing later.
+- The lease holder enters at once what it sees begin, worsen or end. A standby enters what is still missing later.
 - Any other end is proposed first. A recorder that still sees the trouble objects.
 - If trouble outlasts the end that another recorder saw, it becomes a new alert.
 """

@@ -400,4 +400,4 @@ def short_time(at_ns: int | None, now_ns: int, times: TimeStyle) -> str:
         return ""
     if times is TimeStyle.RELATIVE:
         return f"{age_text(now_ns - at_ns)} ago"
-    return row_time_text(at_ns, now_ns, times, digits=0)
+    return row_time_text(at_ns, now_ns, times)

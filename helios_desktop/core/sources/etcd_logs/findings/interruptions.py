@@ -39,7 +39,7 @@ class _Absence(NamedTuple):
 def find_interruptions(
     past: ClusterPast, stops: Stops, transitions: Sequence[LeaderTransition], pauses: Sequence[LoggedFault]
 ) -> Iterator[LoggedOutage]:
-    """Yield the outages within each leadership. `pauses` are those that leaders measured themselves, in order of time."""
+    """Yield the outages within each leadership. `pauses` are those that leaders measured themselves, oldest first."""
     ends_ns = {
         transition.old: transition.outage.began_ns[1] for transition in transitions if transition.outage is not None
     }
