@@ -302,7 +302,7 @@ class IncidentList(QTreeView):
         return place.x() >= self.width() - OUTDENT // 2 - COUNT_PX
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Show an incident or an event with Enter; leave Space to the window."""
+        """Show an incident or an event with Enter, and copy the selection. Space does nothing."""
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
             model, index = self._incidents, self.currentIndex()
             if (incident := model.incident_at(index)) is not None:
@@ -317,7 +317,7 @@ class IncidentList(QTreeView):
             super().keyPressEvent(event)
 
     def keyboardSearch(self, search: str) -> None:
-        """Do nothing: letters are shortcuts of the window."""
+        """Do nothing, so that typing by accident does not move the selection."""
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Follow the size of the window, which determines the height of rows."""
