@@ -239,12 +239,12 @@ class GraphList(QListView):
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and row is not None and row.key:
             toggle_in_view(self._panel, row.key)
         elif event.key() == Qt.Key.Key_Space:
-            event.ignore()  # the window pauses with it
+            event.ignore()
         else:
             super().keyPressEvent(event)
 
     def keyboardSearch(self, search: str) -> None:
-        """Do nothing: letters are shortcuts of the window."""
+        """Do nothing, so that typing by accident does not move the selection."""
 
 
 class _GraphDelegate(QStyledItemDelegate):
