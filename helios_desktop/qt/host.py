@@ -63,9 +63,6 @@ class AppInterface(Protocol):
     def show(self, opened: OpenCluster) -> None:
         """Show this cluster in the window."""
 
-    async def reconnect(self, opened: OpenCluster) -> str | None:
-        """Connect now, like `connect`, but show the result in the window."""
-
     async def close(self, opened: OpenCluster) -> None:
         """Close a cluster. If it is shown, the window switches to another one."""
 

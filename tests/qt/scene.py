@@ -199,11 +199,6 @@ class FakeHost:
         """Write it down."""
         self.asked.append(("show", opened))
 
-    async def reconnect(self, opened: OpenCluster) -> str | None:
-        """Write it down."""
-        self.asked.append(("reconnect", opened))
-        return self.error
-
     async def close(self, opened: OpenCluster) -> None:
         """Write it down."""
         self.asked.append(("close", opened))

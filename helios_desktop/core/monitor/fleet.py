@@ -120,16 +120,6 @@ class Fleet:
         await opened.is_ready.wait()
         return opened
 
-    async def reconnect(self, opened: OpenCluster) -> None:
-        """Reconnect now. A cluster whose monitor has stopped is opened again. Raises like `open_demo`."""
-        if self._is_running(opened):
-            if opened.monitor is not None:
-                opened.monitor.reconnect_now()
-        elif opened.demo is None:
-            await self.open(opened.config)
-        else:
-            await self.open_demo()
-
     def add(self, opened: OpenCluster) -> None:
         """List a cluster whose monitor the caller runs and stops."""
         self._opened[opened] = None

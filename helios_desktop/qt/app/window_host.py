@@ -157,14 +157,6 @@ class WindowHost:
         else:
             self.window.show_page()
 
-    async def reconnect(self, opened: OpenCluster) -> str | None:
-        """Connect again immediately. Return an error message, or None."""
-        try:
-            await self._program.fleet.reconnect(opened)
-        except OSError as error:
-            return why_no_demo(error)
-        return None
-
     async def close(self, opened: OpenCluster) -> None:
         """Stop watching a cluster."""
         await self._program.fleet.close(opened)

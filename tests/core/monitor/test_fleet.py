@@ -166,7 +166,7 @@ async def test_error_in_one_cluster_does_not_affect_others(world: FleetWithoutNe
     assert sentences == ["The monitor stopped because of an error in Helios Desktop: a bug"]
     assert (bad.monitor, good.message) == (last, "")
     assert world.fleet.opened == (bad, good)
-    await world.fleet.reconnect(bad)
+    assert await world.fleet.open(bad.config) is bad
     assert bad.message == ""
     assert bad.monitor is not last
     assert "end good" not in world.events

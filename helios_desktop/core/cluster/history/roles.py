@@ -43,11 +43,6 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
     outage: Outage | None = None
     is_blind: bool = False
 
-    @property
-    def duration_ns(self) -> int:
-        """How long the leadership lasted."""
-        return self.until_ns - self.since_ns
-
 
 def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
     """Return the roles of one node until `now_ns`, oldest first, without the times when it was not a member."""
