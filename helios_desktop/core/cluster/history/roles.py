@@ -11,7 +11,7 @@ from itertools import pairwise
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.health.role_spans import MAX_ROLE_SPANS, Spans
+from helios_desktop.core.cluster.health.role_spans import Spans
 from helios_desktop.core.cluster.state import MAX_SPANS, ClusterState
 from helios_desktop.core.model.health import Reachability
 from helios_desktop.core.model.incident import Outage
@@ -43,11 +43,6 @@ class LeadershipInterval(Struct, frozen=True, gc=False):
     outage: Outage | None = None
     is_blind: bool = False
 
-    @property
-    def duration_ns(self) -> int:
-        """How long the leadership lasted."""
-        return self.until_ns - self.since_ns
-
 
 def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
     """Return the roles of one node until `now_ns`, oldest first, without the times when it was not a member."""
@@ -57,14 +52,6 @@ def role_intervals(spans: Spans, now_ns: int) -> tuple[RoleInterval, ...]:
         for span, until_ns in zip(spans, ends_ns, strict=False)
         if span.role is not None and until_ns > span.since_ns
     )
-
-
-def known_since_ns(state: ClusterState, node: str) -> int | None:
-    """Return the start of the known history of `node`: its membership and its roles. None if nothing is known."""
-    node_spans = state.role_spans.get(node, ())
-    if len(node_spans) >= MAX_ROLE_SPANS:
-        return node_spans[0].since_ns  # older spans were dropped
-    return min((spans[0].since_ns for spans in state.role_spans.values() if spans), default=None)
 
 
 def leadership_intervals(state: ClusterState) -> tuple[LeadershipInterval, ...]:
