@@ -1,26 +1,13 @@
 """Entry point of `helios-desktop` and `python -m helios_desktop`."""
 
-import io
 import os
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
-from helios_desktop.core.system.terminal import escaped_output
+from helios_desktop.core.system.terminal import escaped_output, prepare_streams
 
 INTERRUPTED = 130
-
-
-class _StandardError(io.FileIO):
-    """Ignores write errors, because the terminal may close while files still have to be finished."""
-
-    def write(self, data: Any) -> int:
-        """Return the number of bytes, whether they were written or not."""
-        try:
-            return super().write(data) or 0
-        except OSError:
-            return len(data)
 
 
 def main() -> int:
@@ -54,13 +41,7 @@ def _run() -> int:
 
 def _prepare_process() -> None:
     """Make sure that there are standard streams and a home directory, and that numpy starts without extra threads."""
-    # A shell can start the program with closed streams (`>&-`).
-    for name in ("stdout", "stderr"):
-        if getattr(sys, name) is None:
-            setattr(sys, name, Path(os.devnull).open("w", encoding="utf-8"))  # noqa: SIM115 - until the process ends
-    errors = sys.stderr
-    raw = io.BufferedWriter(_StandardError(errors.fileno(), "w", closefd=False))
-    sys.stderr = io.TextIOWrapper(raw, errors.encoding, "backslashreplace", line_buffering=True)
+    prepare_streams()
     # Nothing here multiplies matrices, but numpy would start a thread per core for that, which takes a while.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
     if sys.platform != "win32" and not os.environ.get("HOME", "").startswith("/"):

@@ -21,7 +21,9 @@ sys.dont_write_bytecode = False
 
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
     # By default, the screen of this platform has 800 × 800 pixels, which is too small for the window.
-    os.environ["QT_QPA_PLATFORM"] = f"offscreen:configfile={Path(__file__).with_name('screen.json')}"
+    # Qt would split the value at the colon of a drive.
+    _drive, _screen = os.path.splitdrive(Path(__file__).with_name("screen.json"))
+    os.environ["QT_QPA_PLATFORM"] = f"offscreen:configfile={_screen}"
 
 _common = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("suite", _common, derandomize=True, max_examples=50)

@@ -21,6 +21,8 @@ from helios_desktop.core.journal.errors import UnsupportedSqliteError
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.sources.check_results import Outcome, Verdict, note, ok
+from helios_desktop.core.sources.net.failures import INSTEAD_OF_SSH
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.system_libraries import (
     HOW_TO_GET_QT,
     display_problem,
@@ -69,9 +71,9 @@ def examine(settings: SettingsFile, saved_clusters: SavedClusters) -> Iterator[D
         DiagnosticStep.SETTINGS: lambda: _check_settings(settings, saved_clusters),
     }
     for step, check in checks.items():
-        started = time.monotonic()
+        started = time.perf_counter()
         verdict = check()
-        yield DiagnosticResult(step, verdict.outcome, time.monotonic() - started, verdict.text, verdict.advice)
+        yield DiagnosticResult(step, verdict.outcome, time.perf_counter() - started, verdict.text, verdict.advice)
 
 
 def _failed(text: str, advice: str) -> Verdict:
@@ -103,6 +105,8 @@ def _check_qt() -> Verdict:
 
 
 def _check_ssh() -> Verdict:
+    if IS_WINDOWS:
+        return note("ssh:// is not available on Windows.", INSTEAD_OF_SSH)
     try:
         done = subprocess.run(["ssh", "-V"], capture_output=True, timeout=_SSH_TIMEOUT_S, check=False)  # noqa: S607 - the user's own
     except (OSError, subprocess.TimeoutExpired):

@@ -1,7 +1,6 @@
 """Files as arguments: a recording, or logs. Commands get logs as a temporary recording, and need not know of them."""
 
 import inspect
-import shlex
 import sys
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -21,6 +20,7 @@ from helios_desktop.cli.recordings import SAVE_ERRORS, check_new_file
 from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.recordings.given_files import as_recording, find_files, only_recording
+from helios_desktop.core.system.portable import join_command
 from helios_desktop.core.system.terminal import escaped
 from helios_desktop.core.system.version import program_version
 
@@ -83,7 +83,7 @@ async def recording_of_logs(logs: Sequence[Path], options: Mapping[str, Any]) ->
             yield path
         except CommandError as error:
             # The temporary file is gone when the user reads this.
-            raise CommandError(error.code, str(error).replace(str(path), shlex.join(map(str, logs)))) from None
+            raise CommandError(error.code, str(error).replace(str(path), join_command(map(str, logs)))) from None
         finally:
             given_logs.reset(token)
 

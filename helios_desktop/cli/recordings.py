@@ -1,6 +1,5 @@
 """Shared by the commands that read or write a recording: its time range, and the check of a new file."""
 
-import shlex
 from datetime import tzinfo
 from pathlib import Path
 from typing import Final, TextIO
@@ -15,6 +14,7 @@ from helios_desktop.core.journal.reader import Extent
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, InstantError, resolve
 from helios_desktop.core.system.atomic_file import ExportError, check_writable
+from helios_desktop.core.system.portable import join_command
 
 SAVE_ERRORS: Final = (RecordingError, CancelledError)
 """The errors of the functions that save a recording."""
@@ -50,7 +50,7 @@ def resolve_range(path: Path, bounds: TimeRange, zone: tzinfo | None) -> Within:
     begin_ns = first_ns if since_ns is None else since_ns
     end_ns = last_ns + 1 if until_ns is None else until_ns
     if begin_ns >= end_ns or begin_ns > last_ns or end_ns <= first_ns:
-        command = f"helios-desktop info {shlex.quote(str(path))}"
+        command = join_command(["helios-desktop", "info", str(path)])
         raise CommandError(
             ExitCode.FAILURE, f"There is no data in this time range in {path}. “{command}” shows the times."
         )

@@ -3,11 +3,13 @@
 import sys
 
 from helios_desktop.core.system.root import use_own_folders
+from helios_desktop.core.system.terminal import adapt_windows_streams
 from helios_gateway import cli
 
 
 def main() -> int:
     """Prepare the process, run the command, and return its exit code."""
+    adapt_windows_streams()
     use_own_folders(cli.PROGRAM)
     return cli.main()
 

@@ -9,6 +9,7 @@ from pathlib import Path
 import pytest
 
 from tests.programs import missing, skip_unless_ci, skipped_line
+from tests.systems import posix_shell
 
 ROOT = Path(__file__).parents[2]
 
@@ -30,12 +31,13 @@ def tools_in(folder: Path, *names: str) -> Path:
 
 
 @pytest.mark.parametrize("version", ["3.10.13", "3.15.0"])
+@posix_shell
 def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version: str) -> None:
     python = fake_python(tmp_path, version)
     tools = tools_in(tmp_path, "sh", "dirname", "mkdir", "head")
     (tmp_path / "packaging").mkdir()
     script = tmp_path / "packaging" / "make-venv.sh"
-    script.write_text((ROOT / "packaging" / "make-venv.sh").read_text())
+    script.write_text((ROOT / "packaging" / "make-venv.sh").read_text("utf-8"))
     done = subprocess.run(
         ["/bin/sh", str(script)], env={"PATH": str(tools), "PYTHON": str(python)}, capture_output=True, text=True
     )
@@ -45,6 +47,7 @@ def test_a_python_that_does_not_fit_is_named_in_one_line(tmp_path: Path, version
 
 
 @pytest.mark.parametrize(("uv_status", "installers"), [(0, ["uv"]), (1, ["uv", "pip"]), (None, ["pip"])])
+@posix_shell
 def test_pip_installs_only_if_uv_is_missing_or_fails(
     tmp_path: Path, uv_status: int | None, installers: list[str]
 ) -> None:
@@ -59,7 +62,7 @@ def test_pip_installs_only_if_uv_is_missing_or_fails(
         (tools / name).write_text(f"#!/bin/sh\n{script}\n")
         (tools / name).chmod(0o755)
     subprocess.run([tmp_path / "packaging" / "make-venv.sh"], env={"PATH": str(tools)}, check=True)
-    calls = (tmp_path / "build" / "setup.log").read_text().splitlines()
+    calls = (tmp_path / "build" / "setup.log").read_text("utf-8").splitlines()
     assert [call.split()[0] for call in calls if "--require-hashes" in call] == installers
 
 
@@ -67,7 +70,7 @@ def test_pip_installs_only_if_uv_is_missing_or_fails(
     "name", ["requirements.lock", "packaging/app.lock", "packaging/test.lock", "packaging/tools.lock"]
 )
 def test_the_lock_is_by_hash_and_names_no_index(name: str) -> None:
-    lock = (ROOT / name).read_text()
+    lock = (ROOT / name).read_text("utf-8")
     pins = re.findall(r"^[A-Za-z0-9._-]+==\S+", lock, re.MULTILINE)
     assert len(pins) > 5
     assert lock.count("--hash=sha256:") >= len(pins)
@@ -80,8 +83,8 @@ def test_servers_get_all_packages_of_the_app_except_qt() -> None:
 
     lock = ROOT / "packaging" / "app.lock"
     kept = packages(subprocess.check_output(["sed", "-f", lock.with_name("without-qt.sed"), lock], text=True))
-    assert kept < packages(lock.read_text())
-    removed = {line.partition("==")[0] for line in packages(lock.read_text()) - kept}
+    assert kept < packages(lock.read_text("utf-8"))
+    removed = {line.partition("==")[0] for line in packages(lock.read_text("utf-8")) - kept}
     assert removed == {"pyqtgraph", "pyside6-essentials", "qasync", "shiboken6"}
 
 
@@ -96,12 +99,13 @@ def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch:
 
 
 def test_the_lock_leaves_out_the_qt_that_aborts_on_python_3_11() -> None:
-    lock = (ROOT / "requirements.lock").read_text()
+    lock = (ROOT / "requirements.lock").read_text("utf-8")
     old = re.search(r"^pyside6-essentials==(\S+) ; python_full_version < '3.12'", lock, re.MULTILINE)
     assert old is not None
     assert tuple(int(part) for part in old[1].split(".")) < (6, 12)
 
 
+@posix_shell
 def test_the_oldest_python_on_path_is_found(tmp_path: Path) -> None:
     tools = tools_in(tmp_path, "sort", "head", "cut")
     path = [str(tools)]
@@ -122,15 +126,15 @@ def test_the_oldest_python_on_path_is_found(tmp_path: Path) -> None:
 
 
 def test_ci_runs_the_test_command_of_the_readme() -> None:
-    assert "make test" in (ROOT / ".ci" / "run").read_text()
-    assert "make test" in (ROOT / "README.md").read_text()
+    assert "make test" in (ROOT / ".ci" / "run").read_text("utf-8")
+    assert "make test" in (ROOT / "README.md").read_text("utf-8")
     assert os.access(ROOT / ".ci" / "run", os.X_OK)
 
 
 def test_the_quick_tests_install_neither_sphinx_nor_mypy() -> None:
     pattern = re.compile(r"^(sphinx|mypy)==", re.MULTILINE)
-    assert set(pattern.findall((ROOT / "requirements.lock").read_text())) == {"mypy", "sphinx"}
-    assert pattern.findall((ROOT / "packaging" / "test.lock").read_text()) == []
+    assert set(pattern.findall((ROOT / "requirements.lock").read_text("utf-8"))) == {"mypy", "sphinx"}
+    assert pattern.findall((ROOT / "packaging" / "test.lock").read_text("utf-8")) == []
 
 
 @pytest.mark.parametrize(("ci", "outcome"), [("true", pytest.fail.Exception), ("", pytest.skip.Exception)])

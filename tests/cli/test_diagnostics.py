@@ -11,6 +11,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.check_results import Outcome
 from tests.programs import needs_qt
+from tests.systems import posix_shell
 
 
 def result_of(step: DiagnosticStep, folder: Path) -> DiagnosticResult:
@@ -41,6 +42,7 @@ def test_missing_library_is_named_with_its_package(tmp_path: Path, monkeypatch: 
         ("", Outcome.NOTE, "not installed"),
     ],
 )
+@posix_shell
 def test_missing_or_old_ssh_is_a_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, outcome: Outcome, text: str
 ) -> None:

@@ -36,6 +36,7 @@ from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from helios_desktop.qt.app import desktop
 from helios_desktop.qt.app.single_instance import OpenRequest
 from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.systems import STATE_HOME
 
 Passed = Callable[[str, str], list[Any]]
 PART = "--since -30m --until 10:30 a.helios"
@@ -47,7 +48,7 @@ A, B = Path("a.helios"), Path("b")
 def same_process(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """Keep `main` from changing the process of the tests."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path))
+    monkeypatch.setenv(STATE_HOME, str(tmp_path))
     monkeypatch.setattr(faulthandler, "enable", lambda _file: None)
     monkeypatch.setattr(faulthandler, "disable", lambda: None)
     umask = os.umask(0o077)

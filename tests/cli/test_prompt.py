@@ -3,7 +3,6 @@
 import asyncio
 import io
 import os
-import termios
 from collections.abc import AsyncIterator
 from typing import TextIO
 
@@ -12,6 +11,8 @@ import pytest
 from helios_desktop.cli.output import Output, ProgressLine
 from helios_desktop.cli.prompt import prompt_at
 from helios_desktop.core.sources.net.endpoint import Question
+
+termios = pytest.importorskip("termios", reason="Windows has no pseudo-terminals")
 
 PASSPHRASE = Question("cp1", "Enter passphrase for key 'id':", is_secret=True)
 HOST_KEY = Question("cp2", "The authenticity of host 'cp2' can't be established.\nContinue?", is_secret=False)

@@ -31,6 +31,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.cli.scripted import OutputStream
 from tests.core.export.story import NS, START_NS, frame, story, write_journal
 
@@ -252,7 +253,10 @@ async def test_ctrl_c_interrupts_a_long_query(
     made = tmp_path / "made"
 
     def run_for_ever(reader: JournalReader) -> None:
-        os.kill(os.getpid(), signal.SIGINT)
+        if IS_WINDOWS:
+            signal.raise_signal(signal.SIGINT)  # `os.kill` would end the process
+        else:
+            os.kill(os.getpid(), signal.SIGINT)
         reader.connection.execute(
             "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT sum(x / x) FROM n"
         )

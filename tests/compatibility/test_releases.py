@@ -28,12 +28,13 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.reading import read_config
 from tests.compatibility.freeze import PASSWORD, RELEASES, ROOT, plain_facts, project_version
+from tests.systems import CONFIG_HOME, DATA_HOME, STATE_HOME
 
 
 @pytest.fixture(params=sorted(RELEASES.iterdir()), ids=lambda folder: folder.name)
 def release(request: pytest.FixtureRequest, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     """An unpacked copy of the fixtures of one release."""
-    for variable in ("XDG_CONFIG_HOME", "XDG_DATA_HOME", "XDG_STATE_HOME"):
+    for variable in (CONFIG_HOME, DATA_HOME, STATE_HOME):
         monkeypatch.setenv(variable, str(tmp_path / "home"))
     for path in request.param.iterdir():
         if path.suffix == ".xz":

@@ -15,6 +15,9 @@ from typing import IO, TypeVar
 
 import pytest
 
+from helios_desktop.core.system.portable import IS_WINDOWS
+from tests.systems import DATA_HOME, HOME
+
 DEADLINE_S = 180.0
 LOADED_PROGRAM = """
 import json, os, sys, time
@@ -63,14 +66,14 @@ class Shell:
     def start(self, *arguments: str, stdout: int | IO[bytes] = subprocess.PIPE) -> subprocess.Popen[str]:
         """Start a command. The caller has to stop it."""
         return subprocess.Popen(
-            self._command(arguments), stdout=stdout, stderr=subprocess.PIPE, text=True, env=self._environment()
+            self._command(arguments), stdout=stdout, stderr=subprocess.PIPE, encoding="utf-8", env=self._environment()
         )
 
     def run(
         self, *arguments: str, before: Callable[[], None] | None = None, stdout: IO[bytes] | None = None
     ) -> subprocess.CompletedProcess[str]:
         """Run a command without a terminal until it exits. A traceback in its output is a failure."""
-        if before is None and stdout is None:
+        if before is None and stdout is None and not IS_WINDOWS:
             done = self._fork(arguments)
         else:
             environment = self._environment()
@@ -82,7 +85,7 @@ class Shell:
                 stdin=subprocess.DEVNULL,
                 stdout=stdout or subprocess.PIPE,
                 stderr=subprocess.PIPE,
-                text=True,
+                encoding="utf-8",
                 timeout=DEADLINE_S,
                 env=environment,
                 preexec_fn=before,
@@ -128,6 +131,8 @@ class Shell:
             "RES_OPTIONS": "timeout:1 attempts:1",
             "TZ": "Europe/Berlin",
         }
+        if IS_WINDOWS:
+            mine |= {HOME: str(self.home), DATA_HOME: str(self.home)}
         return kept | mine | self.environment
 
 

@@ -1,7 +1,6 @@
 """Common mistakes: one clear message, the documented exit code, no traceback, and no lost file."""
 
 import json
-import resource
 import socket
 import subprocess
 import sys
@@ -13,6 +12,7 @@ import pytest
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import explain
+from tests.systems import posix_files
 
 Shell = Any  # the class is in conftest, which cannot be imported
 ADMIN = {"HELIOS_PASSWORD": "admin123"}
@@ -98,6 +98,7 @@ def stop_node(url: str, node: str) -> None:
         assert response.status == 200
 
 
+@posix_files
 def test_file_system_without_write_support(shell: Shell) -> None:
     done = shell.run("export", "--demo", "--for", "600", "--out", "/proc/helios")
     assert "/proc/helios" in sentence_of(done, 1)
@@ -105,6 +106,7 @@ def test_file_system_without_write_support(shell: Shell) -> None:
 
 @pytest.mark.slow
 def test_full_disk_leaves_the_existing_file(shell: Shell, tmp_path: Path) -> None:
+    resource = pytest.importorskip("resource", reason="Windows has no such limit")
     path = tmp_path / "events.jsonl"
     path.write_text("old")
 

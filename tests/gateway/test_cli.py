@@ -14,6 +14,7 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.admission.limits import Limits
 from helios_gateway.cli import main
+from tests.systems import DATA_HOME, posix_files
 
 
 @pytest.mark.parametrize(
@@ -54,7 +55,7 @@ def test_port_in_use_prints_one_line_and_exits_with_1(capsys: pytest.CaptureFixt
     assert result.count("\n") == 1
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows has no such permissions")
+@posix_files
 @pytest.mark.parametrize("arguments", [["--print-config"], ["user", "list", "--accounts", "absent"]])
 def test_new_files_are_private_whatever_the_umask_was(arguments: list[str]) -> None:
     os.umask(0)
@@ -65,7 +66,7 @@ def test_new_files_are_private_whatever_the_umask_was(arguments: list[str]) -> N
 @pytest.mark.parametrize("arguments", [["--help"], ["user", "list"]])
 def test_help_and_accounts_do_not_load_the_service(arguments: list[str], tmp_path: Path) -> None:
     command = [sys.executable, "-X", "importtime", "-m", "helios_gateway", *arguments]
-    done = subprocess.run(command, capture_output=True, text=True, env=os.environ | {"XDG_DATA_HOME": str(tmp_path)})
+    done = subprocess.run(command, capture_output=True, text=True, env=os.environ | {DATA_HOME: str(tmp_path)})
     modules = {line.rpartition("|")[2].strip() for line in done.stderr.splitlines()}
     assert "click" in modules
     assert not modules & {"aiohttp", "numpy", "helios_gateway.service"}

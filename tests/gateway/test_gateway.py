@@ -14,6 +14,7 @@ import pytest
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.gateway.served import Serve, Until
+from tests.systems import posix_processes
 
 
 async def is_open(url: str) -> bool:
@@ -215,6 +216,7 @@ sys.exit(main(sys.argv[1:]))
     assert process.returncode == 1
 
 
+@posix_processes
 async def test_ctrl_c_during_imports_prints_no_traceback() -> None:
     program = """
 import os, signal, sys

@@ -26,6 +26,7 @@ from helios_gateway.service import GatewayService, SystemdNotifier
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import Until
+from tests.systems import posix_files, posix_processes
 
 READONLY = {"username": "viewer", "password": "viewer123"}
 ADMIN = {"username": "admin", "password": "admin123"}
@@ -126,6 +127,7 @@ def _logging_as_it_was() -> Any:
     root.setLevel(level)
 
 
+@posix_processes
 async def test_sigterm_closes_sockets_with_1001_and_exits_successfully() -> None:
     async with running() as one:
         sockets = [await one.open() for _ in range(3)]
@@ -153,6 +155,7 @@ async def test_shutdown_without_clients_is_immediate() -> None:
         assert await asyncio.wait_for(one.ending, 60) is True
 
 
+@posix_processes
 async def test_second_signal_stops_immediately(until: Until) -> None:
     async with running(Config(server=ServerSettings(drain_s=3600))) as one:
         opened = await one.open()
@@ -176,6 +179,7 @@ async def test_failed_task_stops_the_service_with_an_error() -> None:
         assert await asyncio.wait_for(one.ending, 60) is False
 
 
+@posix_processes
 async def test_sighup_reloads_access_rules_and_keeps_sockets_open(
     until: Until, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -264,7 +268,7 @@ def test_reload_applies_all_reloadable_keys() -> None:
     assert changed_keys(Config(), Config()) == []
 
 
-@pytest.fixture(params=["path", "abstract"])
+@pytest.fixture(params=[pytest.param(kind, marks=posix_files) for kind in ("path", "abstract")])
 def manager(request: pytest.FixtureRequest, tmp_path: Path) -> Any:
     one = Manager(tmp_path / "notify" if request.param == "path" else f"@helios-{os.getpid()}")
     yield one
@@ -346,6 +350,7 @@ def test_missing_systemd_socket_is_ignored(tmp_path: Path) -> None:
     SystemdNotifier({}).send(READY=1)
 
 
+@posix_processes
 def test_signal_handlers_are_removed_at_the_end() -> None:
     handlers: dict[signal.Signals, Callable[..., Any] | int | None] = {
         number: signal.getsignal(number) for number in (signal.SIGTERM, signal.SIGHUP)

@@ -51,7 +51,9 @@ def test_root_installs_what_is_missing(capsys: pytest.CaptureFixture[str], monke
     monkeypatch.setattr(os, "geteuid", lambda: 0)
     assert system_check.main("demo") is None
     assert capsys.readouterr().out == "qt\n"
-    assert Path("installed").read_text() == "update\ninstall --yes --no-install-recommends libgl1 libxcb-cursor0\n"
+    assert (
+        Path("installed").read_text("utf-8") == "update\ninstall --yes --no-install-recommends libgl1 libxcb-cursor0\n"
+    )
 
 
 @pytest.mark.parametrize(("purpose", "display"), [("demo", ""), ("server", ":0")])

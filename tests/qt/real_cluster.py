@@ -23,14 +23,14 @@ _ENTRIES_A_SECOND: Final = 24
 
 
 def _statuses(capture: str) -> list[dict[str, Any]]:
-    rows = [json.loads(line) for line in (CAPTURES / capture).read_text().splitlines()]
+    rows = [json.loads(line) for line in (CAPTURES / capture).read_text("utf-8").splitlines()]
     frames = [json.loads(row["raw"]) for row in rows if row["dir"] == "recv" and row.get("opcode") == "text"]
     return [frame["data"] for frame in frames if frame["type"] == "status_update"]
 
 
 LEADER: Final = _statuses("steady_leader_60s_query.jsonl")
 FOLLOWER: Final = _statuses("steady_follower_60s_header.jsonl")
-ANSWERS: Final = json.loads((CAPTURES / "rest_leader.json").read_text())
+ANSWERS: Final = json.loads((CAPTURES / "rest_leader.json").read_text("utf-8"))
 
 
 def replay(story: Story, capture: str, observer: str, until_s: float) -> None:

@@ -17,6 +17,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
 from tests.qt.recordings import Until
+from tests.systems import posix_processes
 
 
 def run_program(body: str) -> subprocess.CompletedProcess[str]:
@@ -39,6 +40,7 @@ def test_the_exit_code_is_what_main_returns() -> None:
 
 
 @pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGTERM, 0)])
+@posix_processes
 def test_signal_cancels_main_and_runs_its_cleanup(number: signal.Signals, code: int) -> None:
     ended = run_program(f"""
         async def main():
@@ -83,6 +85,7 @@ def test_lost_display_lets_main_finish_its_cleanup() -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", ["os.kill(os.getpid(), signal.SIGTERM)", "QApplication.exit(1)"])
+@posix_processes
 def test_logout_does_not_interrupt_an_app_that_is_closing(tmp_path: Path, cause: str) -> None:
     # A logout closes the windows, sends SIGTERM, and ends the X server, in any order.
     program = textwrap.dedent(f"""
@@ -108,6 +111,7 @@ def test_logout_does_not_interrupt_an_app_that_is_closing(tmp_path: Path, cause:
 
 
 @pytest.mark.parametrize("name", ["SIGHUP", "SIGTERM"])
+@posix_processes
 def test_repeated_signal_does_not_interrupt_the_cleanup(name: str) -> None:
     ended = run_program(f"""
         from functools import partial
@@ -125,6 +129,7 @@ def test_repeated_signal_does_not_interrupt_the_cleanup(name: str) -> None:
     assert (ended.returncode, ended.stdout, ended.stderr) == (0, "left cleanly\n", "")
 
 
+@posix_processes
 def test_signal_ends_the_process_although_the_cleanup_hangs() -> None:
     ended = run_program("""
         from helios_desktop.core.system import process

@@ -46,6 +46,7 @@ TOOLS: Final = {
     "check-packages": Tool("Install and run what `make package` built. As root.", ("packaging/test-packages.sh",)),
     "check-pythons": Tool("Run all tests on the given Pythons, such as 3.11 3.14.", ("packaging/test-pythons.sh",)),
     "check-lowest": Tool("Run the tests with the lowest allowed dependencies.", ("packaging/test-lowest.sh",)),
+    "wine": Tool("Run the four uses and the quick tests for Windows.", _module("tests.tools.wine"), True),
     "chaos": Tool("Break etcd and its recorder at random; check the alerts.", _module("tests.tools.chaos"), True),
     "attack-gateway": Tool(
         "Run all attacks on a gateway at full size. 1 min.",

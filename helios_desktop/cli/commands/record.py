@@ -33,6 +33,7 @@ from helios_desktop.core.journal.manifest import (
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.recordings.time_arguments import Instant
+from helios_desktop.core.system.atomic_file import write_error
 from helios_desktop.core.system.files import move_existing, remove, restore_moved
 
 
@@ -67,7 +68,10 @@ async def record(cluster: LiveCluster, options: RecordOptions, err: TextIO) -> i
     """
     path = options.path
     check_new_file(path, overwrites=options.overwrites)
-    old = move_existing(path)
+    try:
+        old = move_existing(path)
+    except OSError as error:  # as on Windows, while another program reads it
+        raise CommandError(ExitCode.FAILURE, str(write_error(path, error))) from None
     try:
         hint = "Choose another file name or folder."
         recorded = await record_live(cluster, path, for_s=options.for_s, hint=hint, err=err)

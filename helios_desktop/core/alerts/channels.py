@@ -7,7 +7,6 @@ import asyncio
 import logging
 import os
 import re
-import shlex
 import shutil
 import time
 from collections.abc import Iterator, Mapping
@@ -30,6 +29,7 @@ from helios_desktop.core.model.timestamps import NS, format_timestamp
 from helios_desktop.core.sources.check_results import Outcome
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import TOO_MANY_REQUESTS, CallError, detail_of, status_text
+from helios_desktop.core.system.portable import split_command, system_reason
 from helios_desktop.core.system.root import UntrustedError, check_trusted
 from helios_desktop.core.system.tasks import error_name
 from helios_desktop.core.system.timeouts import patient_timeout
@@ -159,13 +159,13 @@ async def send_test(settings: AlertSettings) -> tuple[ChannelResult, ...]:
     )
 
     async def result(channel: AlertChannel) -> ChannelResult:
-        started = time.monotonic()
+        started = time.perf_counter()
         outcome, advice = Outcome.OK, ""
         try:
             text = await deliver(channel, settings, test)
         except DeliveryError as error:
             outcome, text, advice = Outcome.FAILED, str(error), error.advice
-        return ChannelResult(channel, outcome, time.monotonic() - started, text, advice)
+        return ChannelResult(channel, outcome, time.perf_counter() - started, text, advice)
 
     return tuple(await asyncio.gather(*map(result, channels_of(settings))))
 
@@ -295,7 +295,7 @@ class _CommandProtocol(asyncio.SubprocessProtocol):
 async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
     """Run the command with the record as JSON on standard input, and in the environment. Log what it prints."""
     try:
-        arguments = shlex.split(command)
+        arguments = split_command(command)
     except ValueError:
         raise DeliveryError("The command has an unclosed quote.", "Correct it in the settings.") from None
     program = arguments[0]
@@ -314,8 +314,7 @@ async def _run(command: str, record: Mapping[str, str | int | None]) -> str:
             f"Cannot run {program}: {error}.", "Copy it to a folder that only root can change."
         ) from None
     except (OSError, ValueError) as error:
-        number = error.errno if isinstance(error, OSError) else None
-        reason = os.strerror(number) if number else "invalid characters"
+        reason = system_reason(error) if isinstance(error, OSError) else "invalid characters"
         raise DeliveryError(
             f"Cannot run {program}: {reason}.",
             "Use the full path of a program, and make sure that you can execute it.",

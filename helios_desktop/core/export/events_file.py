@@ -26,7 +26,7 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.search import RecordingCounts
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter, PatternError
-from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.model.formatting import moment, plain_numbers
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.observation import Kind, Observation
@@ -233,7 +233,7 @@ def _logged_message(event: Event) -> dict[str, Any]:
 
 
 def _datetime(at_ns: int, zone: tzinfo | None) -> datetime:
-    return datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone)
+    return moment(at_ns // NS * NS, zone)
 
 
 @contextmanager

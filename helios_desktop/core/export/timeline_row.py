@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping
-from datetime import UTC, datetime, tzinfo
+from datetime import tzinfo
 from typing import Final, NamedTuple
 
 from helios_desktop.core.cluster.incidents.rows import incident_row
@@ -10,9 +10,8 @@ from helios_desktop.core.model.change_text import change_text, subject_of
 from helios_desktop.core.model.event import Event, one_line, summary
 from helios_desktop.core.model.event_filter import SEPARATOR, EventFilter, TextMatcher
 from helios_desktop.core.model.event_types import Severity
-from helios_desktop.core.model.formatting import count_text, plain_numbers
+from helios_desktop.core.model.formatting import count_text, moment, plain_numbers
 from helios_desktop.core.model.incident import Incident
-from helios_desktop.core.model.timestamps import NS
 
 MARKDOWN_HEADER: Final = "| Time | Severity | Node | Event | Duration |\n|---|---|---|---|---|\n"
 _MARKUP: Final = re.compile(r"[\\`*_\[\]<>|~&]")
@@ -64,9 +63,7 @@ class TimelineRow(NamedTuple):
 
     def time(self, zone: tzinfo | None) -> str:
         """Return the time as `2026-12-23 03:12:09.250+01:00`. A `zone` of None is local time."""
-        seconds, fraction = divmod(self.at_ns, NS)
-        at = datetime.fromtimestamp(seconds, UTC).replace(microsecond=fraction // 1_000)
-        return at.astimezone(zone).isoformat(" ", "milliseconds")
+        return moment(self.at_ns, zone).isoformat(" ", "milliseconds")
 
     def matches(self, chosen: EventFilter, matcher: TextMatcher, raw: str = "") -> bool:
         """Return whether the filter selects it, whatever its time. Words may be in `raw`. Raises `PatternError`."""

@@ -18,6 +18,7 @@ from helios_desktop.core.journal.errors import (
     wrong_type_error,
 )
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, size_of
+from helios_desktop.core.system.portable import sqlite_uri
 from helios_desktop.core.system.root import check_opened, check_owner, is_trusted, resolve_output
 from helios_desktop.core.system.threads import is_cancelled
 
@@ -100,7 +101,7 @@ def open_journal(path: Path) -> sqlite3.Connection:
         with suppress(FileNotFoundError):
             check_owner(Path(f"{path}{ending}"))
     is_new = _is_blank(path)
-    connection = _connect(f"{path.as_uri()}?mode=rw")
+    connection = _connect(f"{sqlite_uri(path)}?mode=rw")
     check_opened(connection, path)
     try:
         with _raising_damage():
@@ -126,7 +127,7 @@ def open_recording(path: Path) -> GuardedConnection:
     _check_sqlite()
     path = resolve_output(path)
     path.touch(0o600, exist_ok=False)
-    connection = _connect_guarded(f"{path.as_uri()}?mode=rw")
+    connection = _connect_guarded(f"{sqlite_uri(path)}?mode=rw")
     check_opened(connection, path)
     try:
         connection.guard()
@@ -148,7 +149,7 @@ def open_to_read(path: Path) -> GuardedConnection:
     _check_sqlite()
     if not path.exists():
         raise FileNotFoundError(path)
-    connection = _connect_guarded(f"{path.resolve().as_uri()}?mode=ro")
+    connection = _connect_guarded(f"{sqlite_uri(path.resolve())}?mode=ro")
     try:
         with _raising_damage():
             try:
@@ -157,7 +158,7 @@ def open_to_read(path: Path) -> GuardedConnection:
             except sqlite3.OperationalError as error:
                 _check_readable_without_wal(path, error)
                 connection.close()
-                connection = _connect_guarded(f"{path.resolve().as_uri()}?mode=ro&immutable=1")
+                connection = _connect_guarded(f"{sqlite_uri(path.resolve())}?mode=ro&immutable=1")
                 connection.guard(path)
                 schema.check(connection)
             _check_small_tables(connection)
@@ -266,7 +267,7 @@ def _is_blank(path: Path) -> bool:
     """
     if not path.exists() or path.stat().st_size == 0:
         return True
-    with closing(_connect(f"{path.resolve().as_uri()}?mode=ro")) as connection, _raising_damage():
+    with closing(_connect(f"{sqlite_uri(path.resolve())}?mode=ro")) as connection, _raising_damage():
         (tables,) = connection.execute("SELECT count(*) FROM sqlite_schema").fetchone()
         if tables:
             schema.check(connection)

@@ -5,7 +5,6 @@ written under a temporary name. `core/recordings/saving.py` decides what is in i
 """
 
 import os
-import shlex
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, closing, contextmanager, suppress
@@ -34,6 +33,7 @@ from helios_desktop.core.journal.errors import (
 from helios_desktop.core.journal.manifest import MANIFEST, Manifest, encode_manifest, find_manifest
 from helios_desktop.core.journal.reader import JournalReader
 from helios_desktop.core.system.files import PARTS, WAL_SUFFIX, beside, is_locked, move_existing, remove, restore_moved
+from helios_desktop.core.system.portable import join_command
 
 _HEADER_BYTES: Final = 100
 _MAGIC: Final = b"SQLite format 3\x00"
@@ -81,7 +81,7 @@ def check_recording(path: Path) -> None:
 
 def recovery_advice(path: Path) -> str:
     """Return the next step for a damaged file. `docs/how-to/incident.md` has the details."""
-    return f"To save what can still be read: sqlite3 {shlex.quote(str(path))} .recover"
+    return f"To save what can still be read: {join_command(['sqlite3', str(path), '.recover'])}"
 
 
 def unreadable(path: Path, error: Failure) -> RecordingError:
@@ -92,7 +92,7 @@ def unreadable(path: Path, error: Failure) -> RecordingError:
         return RecordingError(f"Cannot open {path}: {reason_of(error)}. Undo that change, or use another copy.")
     if isinstance(error, FileNotFoundError):
         return RecordingError(f"{path} not found. Check whether it was moved or renamed.")
-    if isinstance(error, IsADirectoryError):
+    if os.path.isdir(path):  # noqa: PTH112 - never raises. For a folder, Windows reports “permission denied”
         return RecordingError(f"{path} is a folder. Choose a recording, a file named *.helios.")
     if isinstance(error, SeparateWalError):
         sentence = (

@@ -30,6 +30,7 @@ from helios_desktop.core.journal.writer_thread import (
     WriterThread,
 )
 from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.system.portable import sqlite_uri
 from helios_desktop.core.system.root import check_opened, resolve_output
 
 _log = logging.getLogger(__name__)
@@ -176,7 +177,7 @@ def _writing(path: Path) -> Iterator[sqlite3.Connection]:
     Context().run(check_recording, path)
     try:
         resolved = resolve_output(path)
-        connection = sqlite3.connect(f"{resolved.as_uri()}?mode=rw", uri=True, timeout=BUSY_S)
+        connection = sqlite3.connect(f"{sqlite_uri(resolved)}?mode=rw", uri=True, timeout=BUSY_S)
         check_opened(connection, resolved)
         with closing(connection), connection:
             yield connection

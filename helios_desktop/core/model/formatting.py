@@ -201,7 +201,11 @@ def zone_of(zone: Zone) -> tzinfo | None:
 
 def moment(at_ns: int, zone: Zone) -> datetime:
     """Return an aware `datetime`, truncated to microseconds."""
-    return (datetime.fromtimestamp(0, UTC) + timedelta(microseconds=at_ns // 1000)).astimezone(zone_of(zone))
+    at = datetime.fromtimestamp(0, UTC) + timedelta(microseconds=at_ns // 1000)
+    try:
+        return at.astimezone(zone_of(zone))
+    except OSError:
+        return at  # Windows has no local time before 1970
 
 
 def zone_label(zone: Zone, at_ns: int) -> str:

@@ -1,15 +1,14 @@
 """A steady clock, and what to do after the system's clock was corrected."""
 
-import sys
 import time
 from collections.abc import Callable, Mapping
-from functools import partial
 from typing import Any, Final, TypeVar
 
 from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.report import Sourced
+from helios_desktop.core.system.portable import elapsed_ns
 
 
 def make_clock(wall_ns: Callable[[], int] = time.time_ns) -> Callable[[], int]:
@@ -18,16 +17,8 @@ def make_clock(wall_ns: Callable[[], int] = time.time_ns) -> Callable[[], int]:
     It starts with the time of `wall_ns`, and continues while the machine sleeps. Later corrections of `wall_ns` do not
     affect it; `Monitor` adopts them.
     """
-    elapsed_ns = _elapsed_ns()
     offset_ns = wall_ns() - elapsed_ns()
     return lambda: offset_ns + elapsed_ns()
-
-
-def _elapsed_ns() -> Callable[[], int]:
-    # On Linux and macOS `time.monotonic` stops while the machine sleeps.
-    name = "CLOCK_MONOTONIC" if sys.platform == "darwin" else "CLOCK_BOOTTIME"
-    clock = getattr(time, name, None)
-    return time.monotonic_ns if clock is None else partial(time.clock_gettime_ns, clock)
 
 
 DURATIONS: Final = frozenset(

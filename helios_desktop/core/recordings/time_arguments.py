@@ -3,10 +3,11 @@
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass
-from datetime import UTC, datetime, time, timedelta, tzinfo
+from datetime import datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from typing import Final
 
+from helios_desktop.core.model.formatting import moment
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
 
 _SPAN: Final = re.compile(r"(?:\d+(?:\.\d+)?[smhd])+|\d+(?:\.\d+)?", re.ASCII)
@@ -99,7 +100,7 @@ def _resolve_time_of_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tz
 
 def _times_on_each_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tzinfo | None) -> Iterator[int]:
     at = time(clock.hour, clock.minute, clock.second)
-    day, last = (datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone).date() for at_ns in (first_ns, last_ns))
+    day, last = (moment(at_ns, zone).date() for at_ns in (first_ns, last_ns))
     while day <= last:
         # Without a zone, Python uses this machine's offset on that day, which differs in summer.
         first, second = (int(datetime.combine(day, at.replace(fold=fold), zone).timestamp()) for fold in (0, 1))
@@ -110,4 +111,4 @@ def _times_on_each_day(clock: TimeOfDay, first_ns: int, last_ns: int, zone: tzin
 
 
 def _format(at_ns: int, zone: tzinfo | None) -> str:
-    return datetime.fromtimestamp(at_ns // NS, UTC).astimezone(zone).isoformat()
+    return moment(at_ns // NS * NS, zone).isoformat()

@@ -38,7 +38,7 @@ class AtomicFile:
         self.file: IO[bytes]
 
     def __enter__(self) -> Self:
-        self.file = _create_temporary(self._path)
+        self.file = beside(self._path, ".part").open("xb")
         self._temporary = Path(self.file.name)
         return self
 
@@ -71,8 +71,8 @@ class AtomicFile:
 def check_writable(path: Path) -> None:
     """Raise `ExportError` if `path` cannot be written, before any data is collected for it."""
     try:
-        with _create_temporary(_resolve_target(path)) as file:
-            Path(file.name).unlink()
+        with AtomicFile(path):
+            pass
     except OSError as error:
         raise write_error(path, error) from None
 
@@ -121,7 +121,3 @@ def _is_same_file(path: Path, other: Path) -> bool:
     except OSError:
         # One of them does not exist yet. SQLite would use a new file of that name as its own.
         return os.path.realpath(path) == os.path.realpath(other)
-
-
-def _create_temporary(path: Path) -> IO[bytes]:
-    return beside(path, ".part").open("xb")

@@ -1,5 +1,6 @@
 """What both programs add to click: checks of the arguments, and output that never ends in a traceback."""
 
+import errno
 import io
 import os
 import sys
@@ -11,6 +12,7 @@ from typing import Any, TextIO
 import click
 
 from helios_desktop.core.model.formatting import plain_numbers
+from helios_desktop.core.system.portable import IS_WINDOWS
 
 
 class OutputError(click.ClickException):
@@ -107,5 +109,5 @@ def _abandon(stream: TextIO, error: OSError) -> None:
         null = os.open(os.devnull, os.O_WRONLY)
         os.dup2(null, stream.fileno())
         os.close(null)
-    if not isinstance(error, BrokenPipeError):
+    if not (isinstance(error, BrokenPipeError) or (IS_WINDOWS and error.errno == errno.EINVAL)):
         raise OutputError(f"Cannot write the output: {error.strerror}. Choose another destination.") from None

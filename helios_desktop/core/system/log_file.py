@@ -6,6 +6,7 @@ Numbers and enumerated values are written as they are, and all other values in q
 import logging
 import os
 import re
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
@@ -17,7 +18,6 @@ from typing import Final
 
 import platformdirs
 
-from helios_desktop.core.system.files import inode_of
 from helios_desktop.core.system.tracebacks import error_text
 from helios_desktop.core.system.version import PROGRAM
 
@@ -67,7 +67,7 @@ def logging_to(path: Path, level: str) -> Iterator[None]:
 class _SharedFileHandler(WatchedFileHandler):
     """Appends to a file that only the user can read.
 
-    Any process may rename the file once it is full; the others notice that at their next record.
+    Once it is full, one process copies and empties it, while the others wait. Windows cannot rename an open file.
     """
 
     def _open(self) -> TextIOWrapper:
@@ -78,6 +78,7 @@ class _SharedFileHandler(WatchedFileHandler):
         """Write one line. If the disk is full or the folder gone, the record is lost."""
         with suppress(OSError):
             self._rotate()
+        with suppress(OSError):
             super().emit(record)
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802 - logging's own name
@@ -87,14 +88,12 @@ class _SharedFileHandler(WatchedFileHandler):
         path = Path(self.baseFilename)
         if self.stream is None or os.fstat(self.stream.fileno()).st_size < MAX_BYTES:
             return
-        from filelock import FileLock, Timeout  # noqa: PLC0415 - it takes a while to load, and is seldom needed
+        from filelock import FileLock  # noqa: PLC0415 - it takes a while to load, and is seldom needed
 
-        with suppress(Timeout), FileLock(f"{path}.lock", timeout=LOCK_TIMEOUT_S):
-            if inode_of(path) == (self.dev, self.ino):
-                # Windows cannot rename an open file.
-                self.stream.close()
-                self.stream = None
-                path.replace(path.with_name(f"{path.name}.1"))
+        with FileLock(f"{path}.lock", timeout=LOCK_TIMEOUT_S):
+            if path.stat().st_size >= MAX_BYTES:
+                shutil.copy(path, f"{path}.1")
+                os.truncate(path, 0)
 
 
 class _LineFormatter(logging.Formatter):

@@ -1,19 +1,64 @@
-"""Escapes control characters in everything that is printed.
+"""Prepares the standard streams, and escapes control characters in everything that is printed.
 
 Names come from clusters, recordings and files. One with an escape sequence could clear the screen or hide a line.
 """
 
+import io
+import os
 import re
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any, Final, TextIO
 
 from helios_desktop.core.model.formatting import plain_numbers
 
+if sys.platform == "win32":
+    import ctypes
+    import msvcrt
+
+_CONSOLE_MODE: Final = 0b111
+"""The two default flags, and ENABLE_VIRTUAL_TERMINAL_PROCESSING."""
 _CONTROL: Final = re.compile(
     "[\x00-\x08\x0b-\x1f\x7f-\x9f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069\ud800-\udfff\ufeff\ufff0-\ufffb\ufffe\uffff]"
 )
+
+
+class _StandardError(io.FileIO):
+    """Ignores write errors, because the terminal may close while files still have to be finished."""
+
+    def write(self, data: Any) -> int:
+        """Return the number of bytes, whether they were written or not."""
+        try:
+            return super().write(data) or 0
+        except OSError:
+            return len(data)
+
+
+def prepare_streams() -> None:
+    """Make sure that there are standard streams, and that an error in writing to stderr ends nothing."""
+    # A shell can start the program with closed streams (`>&-`).
+    for name in ("stdout", "stderr"):
+        if getattr(sys, name) is None:
+            setattr(sys, name, Path(os.devnull).open("w", encoding="utf-8"))  # noqa: SIM115 - until the process ends
+    adapt_windows_streams()
+    errors = sys.stderr
+    # Only Python's own stream can write all characters to a console of Windows.
+    if sys.platform != "win32" or not errors.isatty():
+        raw = io.BufferedWriter(_StandardError(errors.fileno(), "w", closefd=False))
+        sys.stderr = io.TextIOWrapper(raw, errors.encoding, "backslashreplace", "\n", line_buffering=True)
+
+
+def adapt_windows_streams() -> None:
+    """On Windows, let pipes and files get the same bytes as elsewhere, and let an old console understand colours."""
+    if sys.platform == "win32":
+        for stream in (sys.stdout, sys.stderr):
+            if isinstance(stream, io.TextIOWrapper) and stream.isatty():
+                ctypes.windll.kernel32.SetConsoleMode(msvcrt.get_osfhandle(stream.fileno()), _CONSOLE_MODE)
+            elif isinstance(stream, io.TextIOWrapper):
+                encoding = None if os.environ.get("PYTHONIOENCODING") else "utf-8"
+                stream.reconfigure(encoding=encoding, errors=stream.errors, newline="\n")
 
 
 def escaped(text: str) -> str:

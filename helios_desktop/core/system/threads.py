@@ -53,17 +53,17 @@ def giving_way(should_stop: IsCancelled, call_on_loop: Callable[[Callable[[], No
 
     Painting takes the interpreter's lock hundreds of times, and would wait each time for a thread that computes.
     """
-    thread, due_s = threading.get_ident(), time.monotonic() + SLICE_S
+    thread, due_s = threading.get_ident(), time.perf_counter() + SLICE_S
 
     def check() -> bool:
         nonlocal due_s
         # A callback that the job has scheduled runs with a copy of its context, but in the loop's thread.
-        if time.monotonic() >= due_s and threading.get_ident() == thread and not should_stop():
+        if time.perf_counter() >= due_s and threading.get_ident() == thread and not should_stop():
             is_free = threading.Event()
             with suppress(RuntimeError):  # the loop is closed
                 call_on_loop(is_free.set)
                 is_free.wait(MAX_YIELD_S)
-            due_s = time.monotonic() + SLICE_S
+            due_s = time.perf_counter() + SLICE_S
         return should_stop()
 
     return check
@@ -85,7 +85,7 @@ async def run_with_progress(
 
     def report_progress(done: float) -> None:
         nonlocal last_report_s
-        now_s = time.monotonic()
+        now_s = time.perf_counter()
         if done >= 1.0 or now_s - last_report_s >= PROGRESS_INTERVAL_S:
             last_report_s = now_s
             loop.call_soon_threadsafe(progress, done)

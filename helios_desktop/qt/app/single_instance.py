@@ -134,7 +134,10 @@ def _socket_name(folder: Path) -> str:
     The host is part of the name because home folders can be shared between machines.
     """
     displays = (os.environ.get(name, "") for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"))
-    user = os.environ.get("USERNAME", "") if sys.platform == "win32" else str(os.getuid())
+    if sys.platform == "win32":
+        user = os.environ.get("USERNAME", "")
+    else:
+        user = str(os.getuid())
     identity = "\0".join((user, platform.node(), str(folder.resolve()), *displays))
     digest = hashlib.sha256(identity.encode("utf-8", "surrogateescape")).hexdigest()[:12]
     return f"{PROGRAM}-{digest}" if sys.platform == "win32" else str(folder / f"{digest}.socket")

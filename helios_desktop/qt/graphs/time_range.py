@@ -229,7 +229,7 @@ class RangeDialog(ModalDialog):
         first_ns, last_ns = (round(at_s * NS) for at_s in self._known)
         if " " in text:
             # A date and a time are in the window's zone, with the UTC offset of that date.
-            with suppress(ValueError, OverflowError):  # `parse_instant` reports what is wrong
+            with suppress(ValueError, OverflowError, OSError):  # `parse_instant` reports what is wrong
                 typed, zone = datetime.fromisoformat(text), zone_of(self._times)
                 text = typed.replace(tzinfo=typed.tzinfo or zone).astimezone(zone).isoformat()
         return resolve(parse_instant(text), first_ns, last_ns, zone_of(self._times))

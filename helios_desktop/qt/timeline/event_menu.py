@@ -1,6 +1,5 @@
 """What can be done with the selected events: filter by them, and copy them as text, JSON, raw message or command."""
 
-import shlex
 from collections.abc import Callable, Iterable, Sequence
 from datetime import UTC
 from functools import partial
@@ -18,6 +17,7 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import as_quoted
 from helios_desktop.core.model.timestamps import format_timestamp
+from helios_desktop.core.system.portable import join_command
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.timeline.incident_list import IncidentList
@@ -145,4 +145,4 @@ def command_line(path: Path, rows: Sequence[Event]) -> str:
     # Events without a node cannot be selected by node.
     if "" not in nodes:
         words += ["--node", ",".join(sorted(nodes))]
-    return shlex.join(words)
+    return join_command(words)

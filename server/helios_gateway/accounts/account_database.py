@@ -16,6 +16,7 @@ from typing import Final
 
 import platformdirs
 
+from helios_desktop.core.system.portable import IS_WINDOWS, sqlite_uri
 from helios_desktop.core.system.root import check_opened, is_root, is_trusted, resolve_output
 from helios_gateway.accounts.accounts import (
     DEMO_ACCOUNTS,
@@ -242,7 +243,7 @@ class AccountDatabase:
 
     def _keep_private(self) -> None:
         # In another user's folder, any of these files can become a link. That user's gateway repairs them.
-        if sys.platform == "win32" or not is_trusted(self.path):
+        if IS_WINDOWS or not is_trusted(self.path):
             return
         # The -wal and -shm files contain the latest changes. They have the permissions that this file had at their
         # creation.
@@ -264,7 +265,7 @@ def _stored_account(row: tuple[str, str, str, int, int]) -> StoredAccount:
 def _connect(path: Path) -> sqlite3.Connection:
     path = resolve_output(path)
     connection = sqlite3.connect(
-        f"{path.as_uri()}?mode=rw",
+        f"{sqlite_uri(path)}?mode=rw",
         uri=True,
         timeout=_BUSY_S,
         isolation_level=None,

@@ -96,12 +96,10 @@ class Certificates:
         return context
 
     def _check_key_is_private(self) -> None:
-        if sys.platform == "win32":
-            return
         status = self._key.stat()
         # A service can read root's key through its group, as with Debian's ssl-cert package.
         allowed = 0o640 if status.st_uid == 0 else 0o600
-        if status.st_mode & 0o077 & ~allowed:
+        if sys.platform != "win32" and status.st_mode & 0o077 & ~allowed:
             mode = 0o600 if status.st_uid == os.geteuid() else allowed
             raise CertificateError(
                 f"other users can read or change the private key {self._key}: "

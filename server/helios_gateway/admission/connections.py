@@ -15,6 +15,7 @@ from typing import Final, NamedTuple, cast
 
 from aiohttp import web
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.tasks import Tasks, keep_running
 from helios_gateway.accounts.accounts import Accounts
 from helios_gateway.admission.addresses import MAX_PORT, rate_key
@@ -397,7 +398,8 @@ def _listen(host: str, port: int) -> socket.socket:
     except OSError as error:
         raise PortError(_port_error(error, host, port)) from error
     try:
-        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        # On Windows, this option would take over a port that is in use.
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, not IS_WINDOWS)
         listener.setblocking(False)
         listener.bind((host, port))
         listener.listen(_BACKLOG)

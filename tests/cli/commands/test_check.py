@@ -3,7 +3,6 @@
 import asyncio
 import errno
 import json
-import os
 import signal
 from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from typing import Any
@@ -177,7 +176,7 @@ async def test_signal_stops_the_check_and_closes_the_connection(run: Run, number
     out, script = OutputStream(), ScriptedCheck({ONE: [passed(CheckStep.ADDRESS)], TWO: []}, waits=True)
     running = asyncio.create_task(run(script, [ONE, TWO], out, OutputStream()))
     await script.is_waiting.wait()
-    os.kill(os.getpid(), number)
+    signal.raise_signal(number)
     assert await running == code
     assert script.closed == [ONE]
     assert "The step address passed." in out.getvalue()

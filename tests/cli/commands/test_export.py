@@ -60,7 +60,7 @@ async def test_live_export_contains_the_received_messages(
 ) -> None:
     path = tmp_path / "out"
     assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, file_format=file_format) == ExitCode.SUCCESS
-    text = path.read_text()
+    text = path.read_text("utf-8")
     assert "live" in text
     assert "node1" in text
     assert "hunter2" not in text
@@ -94,14 +94,14 @@ async def test_periodic_messages_are_left_out_unless_asked_for(
 ) -> None:
     path = tmp_path / "out"
     await run(recording, path, err, for_s=None, types=types, has_periodic=False)
-    assert ("status" in json.loads(path.read_text().splitlines()[0])["by_type"]) is has_status
+    assert ("status" in json.loads(path.read_text("utf-8").splitlines()[0])["by_type"]) is has_status
     assert ("are left out. To include them, add --periodic." in err.getvalue()) is not has_status
 
 
 async def test_export_filters_by_type(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "out"
     await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, types=frozenset({"status"}))
-    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    meta, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert [record["type"] for record in records] == ["status"]
     assert meta["filter"]["types"] == ["status"]
 
@@ -116,7 +116,7 @@ async def test_interrupted_export_is_saved_as_incomplete(tmp_path: Path, err: io
     await cluster.monitor.has_played.wait()
     signal.raise_signal(signal.SIGINT)
     assert await running == ExitCode.INTERRUPTED
-    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    meta, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert meta["complete"] is False
     assert records
 
@@ -127,7 +127,7 @@ async def test_export_without_connection_creates_no_file(tmp_path: Path, err: io
     with pytest.raises(CommandError) as caught:
         await run(cluster_of(phase(Phase.BACKOFF, Cause.REFUSED)), path, err, for_s=600)
     assert caught.value.code == ExitCode.CANNOT_CONNECT
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
     assert names_in(tmp_path) == ["out"]
 
 
@@ -154,7 +154,7 @@ async def test_export_filters_by_time(recording: Path, tmp_path: Path, err: io.S
     types = frozenset({"leader_change"})
     bounds = TimeRange(TimeOfDay(10, 30, 25), BeforeEnd(20 * NS))
     await run(recording, path, err, for_s=None, types=types, bounds=bounds)
-    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    meta, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert [record["data"]["new_leader"] for record in records] == ["node2"]
     assert meta["filter"]["since"] == "2024-01-15T10:30:25.000000000Z"
 
@@ -184,6 +184,6 @@ async def test_report_of_recording_and_of_live_cluster(recording: Path, tmp_path
         path = tmp_path / "out.html"
         code = await run(source, path, err, file_format=None, for_s=for_s)
         assert code == ExitCode.SUCCESS
-        assert "</html>" in path.read_text()
+        assert "</html>" in path.read_text("utf-8")
         assert f"saved the report to {path}" in err.getvalue()
         path.unlink()

@@ -78,7 +78,7 @@ async def test_existing_file_is_replaced_only_with_force(tmp_path: Path, err: io
     path.write_text("old")
     with pytest.raises(CommandError, match="--force"):
         await run(cluster_of(phase(Phase.LIVE), STATUS), path, err)
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
     assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, overwrites=True) == ExitCode.SUCCESS
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
@@ -102,7 +102,7 @@ async def test_file_of_another_recording_process_is_not_replaced(
     before = names_in(tmp_path)
     with pytest.raises(CommandError, match="is being written by another process"):
         await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, overwrites=True)
-    assert path.read_text() == "recorded by another"
+    assert path.read_text("utf-8") == "recorded by another"
     assert names_in(tmp_path) == sorted({"a.helios", *before})
     lock.release()
 
@@ -114,7 +114,7 @@ async def test_existing_file_stays_if_connection_fails(tmp_path: Path, err: io.S
         await run(cluster_of(phase(Phase.BACKOFF, Cause.REFUSED)), path, err, overwrites=True)
     assert caught.value.code == ExitCode.CANNOT_CONNECT
     assert names_in(tmp_path) == ["a.helios"]
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
 
 
 @pytest.mark.parametrize(
@@ -217,7 +217,7 @@ async def test_damaged_new_file_keeps_the_previous_one_as_backup(tmp_path: Path,
     assert f"{path} is damaged" in str(error)
     (old,) = (tmp_path / name for name in names_in(tmp_path) if name.endswith(".old"))
     assert f"The previous file is now {old}." in str(error)
-    assert old.read_text() == "old"
+    assert old.read_text("utf-8") == "old"
 
 
 async def test_previous_file_is_restored_if_the_new_one_was_deleted(tmp_path: Path, err: io.StringIO) -> None:
@@ -226,7 +226,7 @@ async def test_previous_file_is_restored_if_the_new_one_was_deleted(tmp_path: Pa
     error = await failure_of(cluster_of(phase(Phase.LIVE), STATUS), path, err, path.unlink)
     assert str(path) in str(error)
     assert names_in(tmp_path) == ["a.helios"]
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
 
 
 async def test_deleted_folder_is_an_error(tmp_path: Path, err: io.StringIO) -> None:

@@ -100,7 +100,7 @@ async def test_broken_webhook_does_not_delay_the_command(tmp_path: Path) -> None
         cluster.run(20, but=("node3",))
         cluster.run(40)
         await until(lambda: not cluster.notifier.due_count(AlertChannel.COMMAND))
-    assert statuses([json.loads(line) for line in got.read_text().splitlines()]) == ["active", "resolved"]
+    assert statuses([json.loads(line) for line in got.read_text("utf-8").splitlines()]) == ["active", "resolved"]
 
 
 @pytest.mark.parametrize("is_disk_full", [False, True])
@@ -125,7 +125,7 @@ async def test_end_is_sent_after_a_restart(
         (resolved,) = await delivered(cluster, chat)
     assert (resolved["status"], resolved["id"]) == ("resolved", active["id"])
     assert "Its end was not observed" in resolved["text"]
-    assert KEY not in path.read_text()
+    assert KEY not in path.read_text("utf-8")
 
 
 async def test_incident_that_outlasts_a_restart_is_one_alert(chat: Chat, tmp_path: Path) -> None:
@@ -172,7 +172,7 @@ async def test_damaged_log_is_replaced(chat: Chat, tmp_path: Path, caplog: pytes
         cluster.run(20, but=("node3",))
         (active,) = await delivered(cluster, chat)
     assert "is ignored" in caplog.text
-    assert list(json.loads(path.read_text())) == [active["id"]]
+    assert list(json.loads(path.read_text("utf-8"))) == [active["id"]]
 
 
 @pytest.mark.parametrize("was_delivered", [False, True])

@@ -228,7 +228,7 @@ def captured(path: Path) -> list[Observation]:
     """Return the observations of a captured scenario, with one address per gateway, and with ticks."""
     seen: list[Observation] = []
     open_ones: set[str] = set()
-    for line in path.read_text().splitlines():
+    for line in path.read_text("utf-8").splitlines():
         row = json.loads(line)
         at_ns = START_S * NS + int(row["t"] * NS)
         name = f"{row.get('tag') or 'gateway'}:8443"

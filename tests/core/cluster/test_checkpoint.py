@@ -43,7 +43,9 @@ BEGIN_NS = 1_800_000_000 * NS
 def seen(capture: Path) -> Iterator[Observation]:
     """Return the messages of a capture, one per second, with ticks and two reconnects."""
     yield connection_observation("n1", 1, BEGIN_NS, ConnectionChange(Phase.LIVE))
-    frames = [row["raw"] for row in map(json.loads, capture.read_text().splitlines()) if row.get("opcode") == "text"]
+    frames = [
+        row["raw"] for row in map(json.loads, capture.read_text("utf-8").splitlines()) if row.get("opcode") == "text"
+    ]
     for number, frame in enumerate(frames, 1):
         yield tick(BEGIN_NS + number * NS - NS // 2)
         yield Observation("n1", 1, BEGIN_NS + number * NS, Kind.FRAME, frame)

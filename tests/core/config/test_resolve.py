@@ -235,7 +235,7 @@ async def test_invalid_profiles_file_does_not_affect_urls(user: User) -> None:
     assert type(refusal) is ResolveError
     assert f"{user.saved_clusters.path}, line 1" in str(refusal)
     assert (await user.find("localhost:8080", username="ops")).address.port == 8080
-    assert user.saved_clusters.path.read_text() == "[profiles.prod\n"
+    assert user.saved_clusters.path.read_text("utf-8") == "[profiles.prod\n"
 
 
 async def test_missing_empty_and_binary_secret_files_are_errors(user: User, tmp_path: Path) -> None:

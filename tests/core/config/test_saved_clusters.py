@@ -18,6 +18,7 @@ from helios_desktop.core.config.saved_clusters import (
     table_of,
 )
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from tests.systems import posix_files
 
 BY_HAND = """\
 # The ones on call need these.
@@ -145,6 +146,7 @@ def test_crlf_line_ends_and_a_byte_order_mark_are_read(tmp_path: Path) -> None:
     assert b'addresses = ["localhost:8081"]\r\n' in saved_clusters.path.read_bytes()
 
 
+@posix_files
 def test_saving_keeps_a_symbolic_link(tmp_path: Path) -> None:
     (tmp_path / "dotfiles").mkdir()
     target = tmp_path / "dotfiles" / "mine.toml"

@@ -121,7 +121,7 @@ def test_metric_named_like_an_envelope_key_is_kept_apart(events_of: EventsOf) ->
 
 
 def test_status_of_a_go_gateway_has_documented_keys_and_extra(events_of: EventsOf, captures: Path) -> None:
-    lines = [json.loads(line) for line in (captures / "steady_leader_60s_query.jsonl").read_text().splitlines()]
+    lines = [json.loads(line) for line in (captures / "steady_leader_60s_query.jsonl").read_text("utf-8").splitlines()]
     frames = [line["raw"] for line in lines if line["dir"] == "recv" and line["opcode"] == "text"]
     record = record_of(events_of(frames[0]), "status")
     assert record["data"] == {
@@ -141,7 +141,9 @@ def test_status_of_a_go_gateway_has_documented_keys_and_extra(events_of: EventsO
 
 
 def test_unknown_leader_is_null(events_of: EventsOf, captures: Path) -> None:
-    lines = [json.loads(line) for line in (captures / "steady_follower_60s_header.jsonl").read_text().splitlines()]
+    lines = [
+        json.loads(line) for line in (captures / "steady_follower_60s_header.jsonl").read_text("utf-8").splitlines()
+    ]
     frame = next(line["raw"] for line in lines if line["dir"] == "recv" and line["opcode"] == "text")
     assert record_of(events_of(frame), "status")["data"]["leader"] is None
 
@@ -150,7 +152,7 @@ def test_every_captured_value_is_in_the_record(events_of: EventsOf, captures: Pa
     texts = [
         json.loads(line).get("raw") or ""
         for name in sorted(captures.glob("*.jsonl"))
-        for line in name.read_text().splitlines()
+        for line in name.read_text("utf-8").splitlines()
         if json.loads(line)["dir"] == "recv"
     ]
     frames = [text for text in texts if text.startswith("{")]

@@ -4,7 +4,6 @@ import csv
 import errno
 import json
 import os
-import resource
 from collections.abc import Callable, Iterator
 from datetime import UTC, tzinfo
 from pathlib import Path
@@ -21,6 +20,7 @@ from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError, check_writable
 from helios_desktop.core.system.files import LOCK, PARTS, WriterLock
 from tests.core.export.story import NS, START_NS, frame, write_journal
+from tests.systems import posix_files
 
 EventsOf = Callable[..., list[Event]]
 EXPORTED_NS = 1_705_314_700_000_000_000
@@ -57,7 +57,7 @@ def test_json_lines_begin_with_the_metadata(tmp_path: Path, many: list[Event]) -
         text="number", severities=frozenset({Severity.WARNING}), hidden_nodes=frozenset({"node2", "node1"})
     )
     assert write(path, source, Format.EVENTS, event_filter=event_filter) == 250
-    head, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    head, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert head.pop("version")
     assert head == {
         "type": "meta",
@@ -108,7 +108,7 @@ def test_csv_and_log_have_only_the_events(tmp_path: Path, many: list[Event], fil
 @pytest.mark.parametrize("file_format", Format)
 def test_export_without_events_is_a_valid_file(tmp_path: Path, file_format: Format) -> None:
     assert write(tmp_path / "out", [], file_format) == 0
-    assert (tmp_path / "out").read_text().count("\n") == {Format.LOG: 0, Format.MARKDOWN: 2}.get(file_format, 1)
+    assert (tmp_path / "out").read_text("utf-8").count("\n") == {Format.LOG: 0, Format.MARKDOWN: 2}.get(file_format, 1)
 
 
 def test_frames_have_the_original_text(tmp_path: Path) -> None:
@@ -116,7 +116,7 @@ def test_frames_have_the_original_text(tmp_path: Path) -> None:
     write_journal(tmp_path / "journal", [frame(0, "{broken"), frame(1, text)])
     path = tmp_path / "out"
     assert write(path, EventSource(tmp_path / "journal"), Format.FRAMES) == 2
-    head, first, second = [json.loads(line) for line in path.read_text().splitlines()]
+    head, first, second = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert (head["observations"], head["by_kind"], head["time_zone"]) == (2, {"frame": 2}, "UTC")
     assert "events" not in head
     assert first["text"] == "{broken"
@@ -155,7 +155,7 @@ def test_cancelled_export_leaves_the_old_file(tmp_path: Path, many: list[Event],
         )
     assert 0.5 < reported[-1] < 1
     assert names_in(tmp_path) == ["out"]
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
 
 
 def test_source_that_is_not_a_recording_is_an_error(tmp_path: Path) -> None:
@@ -173,7 +173,7 @@ def test_invalid_pattern_is_an_error(tmp_path: Path, many: list[Event]) -> None:
 def test_time_range_is_applied_and_in_the_metadata(tmp_path: Path, many: list[Event]) -> None:
     event_filter = EventFilter(since_ns=START_NS + 10 * NS, until_ns=START_NS + 12 * NS)
     assert write(tmp_path / "out", many, Format.EVENTS, event_filter=event_filter) == 2
-    head = json.loads((tmp_path / "out").read_text().splitlines()[0])
+    head = json.loads((tmp_path / "out").read_text("utf-8").splitlines()[0])
     assert head["filter"]["since"] == "2024-01-15T10:30:10.123456789Z"
     assert head["range"]["to"] == "2024-01-15T10:30:11.123456789Z"
 
@@ -181,6 +181,7 @@ def test_time_range_is_applied_and_in_the_metadata(tmp_path: Path, many: list[Ev
 @pytest.fixture
 def small_disk() -> Iterator[None]:
     """Limit the files of this process to 4 KiB."""
+    resource = pytest.importorskip("resource", reason="Windows has no such limit")
     before = resource.getrlimit(resource.RLIMIT_FSIZE)
     resource.setrlimit(resource.RLIMIT_FSIZE, (4096, before[1]))
     yield
@@ -197,7 +198,7 @@ def test_full_disk_is_an_error_and_leaves_the_old_file(
         write(path, many, file_format)
     assert str(path) in str(caught.value)
     assert names_in(tmp_path) == ["out"]
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
 
 
 def test_disk_that_is_full_only_when_flushing_is_an_error(
@@ -215,7 +216,7 @@ def test_disk_that_is_full_only_when_flushing_is_an_error(
 BAD_PATHS: list[tuple[Callable[[Path], Path], str]] = [
     (lambda folder: folder / "absent" / "out", "folder does not exist"),
     (lambda folder: folder, "it is a folder"),
-    (lambda _folder: Path("/dev/null"), "device"),
+    (lambda _folder: Path(os.devnull), "device"),
 ]
 
 
@@ -230,7 +231,7 @@ def test_unwritable_path_is_an_error(
         write(path, many, Format.EVENTS)
 
 
-@pytest.mark.skipif(not Path("/dev/fd").exists(), reason="this system has no /dev/fd")
+@posix_files
 def test_anonymous_pipe_is_an_error() -> None:
     reading, writing = os.pipe()
     try:
@@ -255,10 +256,11 @@ def test_missing_permission_is_an_error(tmp_path: Path, monkeypatch: pytest.Monk
 def test_check_writable_changes_nothing(tmp_path: Path) -> None:
     (tmp_path / "out").write_text("old")
     check_writable(tmp_path / "out")
-    assert (tmp_path / "out").read_text() == "old"
+    assert (tmp_path / "out").read_text("utf-8") == "old"
     assert names_in(tmp_path) == ["out"]
 
 
+@posix_files
 def test_links_and_permissions_are_kept(tmp_path: Path, many: list[Event]) -> None:
     real, link = tmp_path / "real", tmp_path / "link"
     real.write_text("old")
@@ -266,7 +268,7 @@ def test_links_and_permissions_are_kept(tmp_path: Path, many: list[Event]) -> No
     link.symlink_to(real)
     write(link, many, Format.EVENTS)
     assert link.is_symlink()
-    assert real.read_text().startswith('{"type":"meta"')
+    assert real.read_text("utf-8").startswith('{"type":"meta"')
     assert real.stat().st_mode & 0o777 == 0o640
 
 
@@ -295,12 +297,13 @@ def test_export_does_not_overwrite_an_open_recording(recording: Path, tmp_path: 
     assert lock.acquire()
     with pytest.raises(ExportError, match="is being written by another process"):
         write(live, EventSource(recording), Format.EVENTS)
-    assert live.read_text() == "recorded by another"
+    assert live.read_text("utf-8") == "recorded by another"
     lock.release()
     write(live, EventSource(recording), Format.EVENTS)
 
 
 @pytest.mark.parametrize("make_link", [Path.symlink_to, Path.hardlink_to])
+@posix_files
 def test_export_does_not_overwrite_its_source_through_a_link(
     recording: Path, tmp_path: Path, make_link: Callable[[Path, Path], None]
 ) -> None:

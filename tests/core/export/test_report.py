@@ -321,7 +321,7 @@ def test_cancelled_report_leaves_the_old_file(stopped: Path, tmp_path: Path) -> 
 
     with pytest.raises(ExportCancelled):
         write_report(path, stopped, zone=UTC, progress=lambda _share: None, is_cancelled=is_cancelled)
-    assert [(one.name, one.read_text()) for one in tmp_path.iterdir()] == [("report.html", "the old one")]
+    assert [(one.name, one.read_text("utf-8")) for one in tmp_path.iterdir()] == [("report.html", "the old one")]
 
 
 def test_progress_rises_to_one(stopped: Path) -> None:

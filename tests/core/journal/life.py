@@ -48,7 +48,7 @@ _MEMBERS: Final = ("node-1", "node-2", "gw1.prod.corp:8443")
 @cache
 def frames() -> list[str]:
     """Return frames of real gateways, with addresses as in a cluster of several machines."""
-    rows = (json.loads(line) for capture in _CAPTURES for line in capture.read_text().splitlines())
+    rows = (json.loads(line) for capture in _CAPTURES for line in capture.read_text("utf-8").splitlines())
     raw = [row["raw"] for row in rows if row.get("opcode") == "text" and row["dir"] == "recv"]
     for port, host in enumerate(("raft1.prod.corp", "10.20.30.41", "[fd00:20::41]")):
         raw = [text.replace(f"127.0.0.1:1700{port}", f"{host}:17000") for text in raw]

@@ -19,7 +19,9 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import Writer
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.files import WriterLock
+from helios_desktop.core.system.root import is_root
 from tests.core.journal.stream import ObservationStream
+from tests.systems import posix_files
 
 
 def write(path: Path, frames: int = 50) -> None:
@@ -139,7 +141,8 @@ def test_invalid_row_is_reported_as_damage_without_its_sql(tmp_path: Path, line:
         list(Search(reader, EventFilter()).events())
 
 
-@pytest.mark.skipif(os.geteuid() == 0, reason="root may read everything")
+@pytest.mark.skipif(is_root(), reason="root may read everything")
+@posix_files
 def test_missing_read_permission_is_reported(tmp_path: Path) -> None:
     path = tmp_path / "some.helios"
     write(path)
@@ -164,7 +167,7 @@ def test_new_recording_gets_its_name_when_it_is_complete(tmp_path: Path) -> None
     target.write_text("what was there")
     with new_recording(target) as new:
         assert new.path.parent == tmp_path
-        assert target.read_text() == "what was there"
+        assert target.read_text("utf-8") == "what was there"
         Writer(new.connection).describe({"cluster": "Test"})
     check_recording(target)
     assert [path.name for path in tmp_path.iterdir()] == ["new.helios"]
@@ -236,13 +239,14 @@ def test_active_journal_is_not_replaced(tmp_path: Path) -> None:
     assert lock.acquire()
     with pytest.raises(RecordingError, match="is being written by another process"), new_recording(target):
         pass
-    assert target.read_text() == "what is recorded"
+    assert target.read_text("utf-8") == "what is recorded"
     lock.release()
     with new_recording(target) as new:
         Writer(new.connection).describe({"cluster": "Test"})
     check_recording(target)
 
 
+@posix_files
 def test_file_with_an_unreadable_log_is_refused(tmp_path: Path) -> None:
     path = tmp_path / "some.helios"
     kill_while_writing(path)
@@ -254,6 +258,7 @@ def test_file_with_an_unreadable_log_is_refused(tmp_path: Path) -> None:
         assert reader.extent().observations == 3
 
 
+@posix_files
 def test_error_names_the_missing_log_of_a_killed_recorder(tmp_path: Path) -> None:
     path = tmp_path / "some.helios"
     kill_while_writing(path)
@@ -264,6 +269,7 @@ def test_error_names_the_missing_log_of_a_killed_recorder(tmp_path: Path) -> Non
         check_recording(path)
 
 
+@posix_files
 def test_journal_without_a_log_is_read_from_a_read_only_folder(tmp_path: Path) -> None:
     path = tmp_path / "some.journal"
     with closing(open_journal(path)) as connection:

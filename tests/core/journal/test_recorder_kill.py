@@ -18,6 +18,7 @@ from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.journal.reader import JournalReader
 from tests.core.journal.checks import check_whole
 from tests.examples import IS_FUZZING
+from tests.systems import posix_processes
 
 KILLS: Final = 200 if IS_FUZZING else 20
 LONG_EVERY: Final = 20
@@ -88,7 +89,7 @@ def victims() -> Iterator[_Victims]:
 
 @pytest.mark.slow
 @pytest.mark.fuzz
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="there is no kill -9 here")
+@posix_processes
 def test_killed_recorder_loses_at_most_the_last_second(tmp_path: Path) -> None:
     path, rng = tmp_path / "a.journal", Random(5)
     seqs = 0

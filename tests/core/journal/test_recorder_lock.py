@@ -12,6 +12,7 @@ from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording, until
 from tests.core.journal.test_recorder_kill import victims
+from tests.systems import posix_processes
 
 
 async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) -> None:
@@ -27,7 +28,7 @@ async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) ->
     assert len(read(path)) == 15
 
 
-@pytest.mark.skipif(not hasattr(os, "fork"), reason="there is no kill -9 here")
+@posix_processes
 async def test_lock_is_released_when_its_process_is_killed(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     with victims() as made:

@@ -94,7 +94,7 @@ async def recorded(path: Path, config: ClusterConfig) -> AsyncIterator[Session]:
             watching.cancel()
             await asyncio.wait({watching})
             assert await monitor.close_recording() == 0
-    assert "connection authenticating" in log.read_text() or not config.credentials.has_login
+    assert "connection authenticating" in log.read_text("utf-8") or not config.credentials.has_login
 
 
 def files_with_any(folder: Path, secrets: list[str]) -> list[tuple[str, str]]:

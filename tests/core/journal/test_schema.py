@@ -16,6 +16,7 @@ from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.journal.recorder import Recorder
 from helios_desktop.core.recordings.saving import Creator, rebuild
 from tests.core.journal.recording import a_run, read, recording
+from tests.systems import assert_mode
 
 EARLIER: Final = Path(__file__).parents[2] / "fixtures" / "journals" / "version_2.journal"
 
@@ -82,7 +83,7 @@ def test_empty_file_becomes_a_journal(tmp_path: Path) -> None:
     with closing(open_journal(path)) as connection:
         schema.check(connection)
         assert connection.execute("PRAGMA auto_vacuum").fetchone() == (2,)
-    assert path.stat().st_mode & 0o777 == 0o600
+    assert_mode(path, 0o600)
 
 
 def test_partly_created_file_becomes_a_journal(tmp_path: Path) -> None:
@@ -104,8 +105,8 @@ def test_file_that_is_set_aside_replaces_nothing(tmp_path: Path) -> None:
         Path(f"{path}-wal").write_text(f"log {number}")
         aside.append(set_aside(path, "damaged"))
         assert not path.exists()
-    assert [found.read_text() for found in aside] == [f"file {number}" for number in range(5)]
-    assert [Path(f"{found}-wal").read_text() for found in aside] == [f"log {number}" for number in range(5)]
+    assert [found.read_text("utf-8") for found in aside] == [f"file {number}" for number in range(5)]
+    assert [Path(f"{found}-wal").read_text("utf-8") for found in aside] == [f"log {number}" for number in range(5)]
 
 
 async def test_missing_fts5_is_named_and_no_file_is_changed(tmp_path: Path, request: pytest.FixtureRequest) -> None:

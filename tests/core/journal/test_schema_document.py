@@ -17,7 +17,7 @@ from helios_desktop.core.journal.schema import APPLICATION_ID, VERSION, create
 from helios_desktop.core.recordings.saving import save
 from tests.core.journal.life import CREATOR, life, record
 
-DOCUMENT: Final = (Path(__file__).parents[3] / "docs/reference/recording-format.md").read_text()
+DOCUMENT: Final = (Path(__file__).parents[3] / "docs/reference/recording-format.md").read_text("utf-8")
 EXAMPLES: Final = re.findall(r"```sql\n(.*?)```", DOCUMENT, re.DOTALL)
 PROGRAMS: Final = re.findall(r"```python\n(.*?)```", DOCUMENT, re.DOTALL)
 

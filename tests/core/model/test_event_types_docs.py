@@ -7,7 +7,7 @@ import pytest
 
 from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 
-LINES = (Path(__file__).parents[3] / "docs/reference/events.md").read_text().splitlines()
+LINES = (Path(__file__).parents[3] / "docs/reference/events.md").read_text("utf-8").splitlines()
 ROWS = [row.split("|") for row in LINES if row.startswith("| `")]
 
 

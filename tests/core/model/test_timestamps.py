@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from helios_desktop.core.model.timestamps import format_timestamp, parse_timestamp, parse_unix
+from tests.systems import sets_time_zone
 
 
 @pytest.mark.parametrize(
@@ -87,7 +88,7 @@ def far_from_utc(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     time.tzset()
 
 
-@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows has one time zone a machine")
+@sets_time_zone
 @pytest.mark.usefixtures("far_from_utc")
 def test_formatted_timestamps_are_utc() -> None:
     assert format_timestamp(1_705_314_600 * 10**9, 0) == "2024-01-15T10:30:00Z"

@@ -14,6 +14,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.source import Identity
 from helios_desktop.core.system.tasks import in_background
 from tests.core.sources.etcd.polled import PolledCluster
+from tests.systems import posix_files
 
 CONFIG = ClusterConfig("prod", parse_addresses("etcds://a:1"), Credentials())
 IDS = {"cluster_id": "7", "member_id": "2"}
@@ -109,6 +110,7 @@ def test_hostile_file_has_no_members(tmp_path: Path, content: str) -> None:
     assert names(with_file(tmp_path, content)) == []
 
 
+@posix_files
 def test_root_ignores_a_file_that_another_user_can_change(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     assert names(with_file(tmp_path, json.dumps({"b:1": IDS}))) == ["etcds://b:1"]
     (tmp_path / "members").chmod(0o777)

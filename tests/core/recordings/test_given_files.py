@@ -1,6 +1,5 @@
 """Which files are a recording and which are logs, and the temporary recording of logs."""
 
-import stat
 from pathlib import Path
 
 import pytest
@@ -9,6 +8,7 @@ from helios_desktop.api import read_recording
 from helios_desktop.core.journal.files import CancelledError, RecordingError
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
 from tests.core.sources.etcd_logs.real_logs import REAL
+from tests.systems import assert_mode
 
 STOPS = REAL / "stops.tar.xz"
 
@@ -28,7 +28,7 @@ def test_recording_of_logs_is_private_and_can_be_cancelled(tmp_path: Path) -> No
         as_recording([STOPS], tmp_path, lambda _done: None, lambda: True)
     assert not any(path.is_file() for path in tmp_path.rglob("*"))
     path = as_recording([STOPS], tmp_path, lambda _done: None, lambda: False)
-    assert stat.S_IMODE(path.parent.stat().st_mode) == 0o700
+    assert_mode(path.parent, 0o700)
 
 
 def test_python_api_reads_logs() -> None:

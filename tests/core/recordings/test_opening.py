@@ -135,4 +135,4 @@ async def test_a_file_that_is_not_a_recording_is_rejected(tmp_path: Path, opener
             await opener.open(path, BEGIN_NS)
         assert str(path) in str(refused.value)
         assert str(refused.value).endswith(".")
-    assert text.read_text().startswith("nothing of ours")
+    assert text.read_text("utf-8").startswith("nothing of ours")

@@ -260,7 +260,7 @@ def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path) -
         )
     assert begun
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
-    assert target.read_text() == "what was there"
+    assert target.read_text("utf-8") == "what was there"
 
 
 def test_full_disk_is_reported_and_leaves_no_file(

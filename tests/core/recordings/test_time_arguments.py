@@ -17,6 +17,7 @@ from helios_desktop.core.recordings.time_arguments import (
     parse_span,
     resolve,
 )
+from tests.systems import sets_time_zone
 
 NS = 1_000_000_000
 
@@ -114,6 +115,7 @@ def test_duration_before_the_end_is_resolved() -> None:
 
 
 @pytest.mark.usefixtures("berlin")
+@sets_time_zone
 def test_local_time_zone_respects_daylight_saving_time() -> None:
     assert resolve(TimeOfDay(1, 5), FIRST, LAST, None) == at("2024-01-16T00:05:00+00:00")
     july = at("2024-07-15T10:00:00+00:00")
@@ -122,6 +124,7 @@ def test_local_time_zone_respects_daylight_saving_time() -> None:
 
 @pytest.mark.parametrize("zone", [None, ZoneInfo("Europe/Berlin")])
 @pytest.mark.usefixtures("berlin")
+@sets_time_zone
 def test_repeated_time_at_the_end_of_daylight_saving_time_is_ambiguous(zone: ZoneInfo | None) -> None:
     first, second = at("2026-10-25T02:30:00+02:00"), at("2026-10-25T02:30:00+01:00")
     hour = 3600 * NS

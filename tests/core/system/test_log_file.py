@@ -8,6 +8,7 @@ import pytest
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.system import log_file
 from helios_desktop.core.system.log_file import logging_to
+from tests.systems import assert_mode
 
 LOG = logging.getLogger("helios_desktop.test")
 TOKEN = "0123456789abcdef0123456789abcdef"
@@ -35,7 +36,7 @@ def test_secret_in_a_value_is_not_logged(path: Path, text: str) -> None:
         LOG.info("failed: %s", text)
         LOG.info("failed: %s", ValueError(text))
         LOG.error("unexpected error", exc_info=ValueError(text))
-    written = path.read_text()
+    written = path.read_text("utf-8")
     assert written.count("failed: ") == 2
     assert "ValueError" in written
     assert "hunter2" not in written
@@ -47,9 +48,10 @@ def test_log_file_is_private_and_has_the_wanted_level(path: Path) -> None:
         LOG.info("too detailed")
         LOG.warning("%s after %d s", Cause.REFUSED, 3)
     LOG.error("after the program")
-    (line,) = path.read_text().splitlines()
+    (line,) = path.read_text("utf-8").splitlines()
     assert line.endswith(" helios_desktop.test: refused after 3 s")
-    assert (path.stat().st_mode & 0o777, path.parent.stat().st_mode & 0o777) == (0o600, 0o700)
+    assert_mode(path, 0o600)
+    assert_mode(path.parent, 0o700)
 
 
 def test_rotation_keeps_the_lines_of_all_processes(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -59,13 +61,14 @@ def test_rotation_keeps_the_lines_of_all_processes(path: Path, monkeypatch: pyte
     # Each process has a handler of its own.
     first, second = log_file._SharedFileHandler(path), log_file._SharedFileHandler(path)
     for handler in (first, second):
-        handler.emit(record)  # the second one renames the file that the first one still has open
+        handler.emit(record)  # the second one rotates the file that the first one still has open
     monkeypatch.setattr(log_file, "MAX_BYTES", 1_000)
     first.emit(record)
     first.close()
     second.close()
     older = path.with_name(f"{path.name}.1")
-    assert (len(older.read_text().splitlines()), len(path.read_text().splitlines())) == (1, 2)
+    assert_mode(older, 0o600)
+    assert (len(older.read_text("utf-8").splitlines()), len(path.read_text("utf-8").splitlines())) == (1, 2)
 
 
 def test_program_works_without_a_log_file(tmp_path: Path, capfd: pytest.CaptureFixture[str]) -> None:

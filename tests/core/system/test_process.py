@@ -5,9 +5,10 @@ import signal
 import pytest
 
 from helios_desktop.core.system.process import exit_signals, restore_library_path
+from tests.systems import posix_processes
 
 
-@pytest.mark.skipif(not hasattr(signal, "SIGHUP"), reason="Windows has no hangup")
+@posix_processes
 def test_hangup_exits_except_with_nohup() -> None:
     before = signal.signal(signal.SIGHUP, signal.SIG_DFL)
     try:

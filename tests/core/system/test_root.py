@@ -24,6 +24,7 @@ from helios_gateway.accounts.account_database import AccountDatabase, AccountFil
 from helios_gateway.accounts.accounts import AccountRole
 from helios_gateway.config.checks import check_exposure
 from helios_gateway.config.reading import ConfigError, read_config
+from tests.systems import posix_files
 
 USER: Final = 65534
 as_root = pytest.mark.skipif(not root.is_root(), reason="only root can create files of another user")
@@ -182,6 +183,7 @@ def test_accounts_of_the_service_cannot_change_permissions_through_a_link(home: 
     assert stat.S_IMODE(victim.stat().st_mode) == 0o644
 
 
+@posix_files
 def test_own_links_are_followed(tmp_path: Path, victim: Path) -> None:
     (tmp_path / "folder").mkdir()
     (tmp_path / "folder/link").symlink_to("../victim")
@@ -190,6 +192,7 @@ def test_own_links_are_followed(tmp_path: Path, victim: Path) -> None:
 
 
 @as_root
+@posix_files
 def test_nothing_is_refused_to_other_users(home: Path, victim: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "geteuid", lambda: USER)
     export(plant(home / "out", victim))

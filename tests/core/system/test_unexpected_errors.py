@@ -10,6 +10,7 @@ import pytest
 
 from helios_desktop.core.system.log_file import log_path
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
+from tests.systems import STATE_HOME
 
 
 def fail() -> None:
@@ -17,7 +18,7 @@ def fail() -> None:
 
 
 def test_errors_of_all_threads_are_reported_even_without_a_log(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "absent"))
+    monkeypatch.setenv(STATE_HOME, str(tmp_path / "absent"))
     monkeypatch.setattr(faulthandler, "enable", lambda _file: None)  # pytest uses it
     monkeypatch.setattr(faulthandler, "disable", lambda: None)
     messages: list[str] = []

@@ -5,7 +5,6 @@ port 8080, these tests are skipped. The clients of `test_own_*.py` do the same, 
 """
 
 import asyncio
-import fcntl
 import os
 import re
 import signal
@@ -17,6 +16,7 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
+from filelock import FileLock
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.settings_file import SettingsFile
@@ -58,8 +58,7 @@ def from_guide(title: str, language: str) -> str:
 @pytest.fixture
 def port_8080() -> Iterator[None]:
     """Reserve the port, because other processes may run this test at the same time."""
-    with LOCK.open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with FileLock(LOCK):
         with socket.socket() as probe:
             probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
             try:

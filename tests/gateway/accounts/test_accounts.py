@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import logging
-import os
 import sqlite3
 import stat
 import threading
@@ -38,6 +37,7 @@ from helios_gateway.accounts.accounts import (
     password_error,
     username_error,
 )
+from tests.systems import posix_files
 
 CHEAP = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
 SECRET = "correct horse"
@@ -272,7 +272,7 @@ async def test_two_passwords_are_hashed_concurrently(
     assert len(passwords.threads) == 2
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows keeps the user's data folder private by itself")
+@posix_files
 def test_account_file_is_private(database: AccountDatabase, caplog: pytest.LogCaptureFixture) -> None:
     add(database)
     beside = list(database.path.parent.iterdir())
@@ -289,7 +289,7 @@ def test_account_file_is_private(database: AccountDatabase, caplog: pytest.LogCa
     assert "other users could read" in caplog.text
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows has no such permissions")
+@posix_files
 def test_other_files_are_rejected_and_not_changed(tmp_path: Path) -> None:
     text, other = tmp_path / "text", tmp_path / "other.sqlite"
     text.write_text("not a database, though it is long enough to have been one" * 20)

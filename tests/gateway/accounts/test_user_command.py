@@ -13,6 +13,7 @@ from argon2 import PasswordHasher
 from helios_gateway import cli
 from helios_gateway.accounts.account_database import AccountDatabase, default_path
 from helios_gateway.accounts.accounts import Passwords
+from tests.systems import DATA_HOME, posix_processes
 
 SECRET = "correct horse"
 CHEAP = Passwords(PasswordHasher(time_cost=1, memory_cost=8, parallelism=1))
@@ -242,7 +243,7 @@ def test_account_file_that_root_creates_belongs_to_the_user_of_its_folder(
 def test_default_account_file_is_in_the_user_data_directory(
     terminal: ScriptedTerminal, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
     monkeypatch.setenv("LOCALAPPDATA", str(tmp_path))
     assert cli.main(["user", "list"]) == 1
     assert str(default_path()) in capsys.readouterr().err
@@ -267,7 +268,7 @@ def test_without_a_terminal_no_password_is_asked(tmp_path: Path) -> None:
     )
 
 
-@pytest.mark.skipif(sys.platform == "win32", reason="there are no pseudo-terminals")
+@posix_processes
 def test_password_is_not_echoed_on_a_terminal(tmp_path: Path) -> None:
     import pty  # noqa: PLC0415 - not on Windows
 

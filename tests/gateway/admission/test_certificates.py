@@ -30,6 +30,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import Until
+from tests.systems import posix_files
 
 
 class Authority:
@@ -288,7 +289,7 @@ def test_invalid_certificate_is_one_sentence(authority: Authority, tmp_path: Pat
         assert "\n" not in str(refused.value)
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows has no such permissions")
+@posix_files
 @pytest.mark.parametrize(
     ("mode", "uid", "euid", "chmod"),
     [
@@ -322,7 +323,7 @@ def test_readable_tls_key_is_rejected_with_the_chmod_command(
         Certificates(authority.certificate, authority.key)
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows has no such permissions")
+@posix_files
 async def test_renewed_tls_key_is_used_as_soon_as_it_is_private(
     authority: Authority, until: Until, caplog: pytest.LogCaptureFixture
 ) -> None:

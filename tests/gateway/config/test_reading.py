@@ -58,7 +58,7 @@ def test_example_configuration_has_the_defaults_and_is_valid(file: Path) -> None
 
 def test_each_line_of_the_example_configuration_can_be_uncommented(file: Path) -> None:
     file.write_text(re.sub(r"^# (\w+ = )", r"\1", example_config(), flags=re.MULTILINE))
-    assert all(key.title and f"\n{path[1]} = " in file.read_text() for path, key in KEYS.items())
+    assert all(key.title and f"\n{path[1]} = " in file.read_text("utf-8") for path, key in KEYS.items())
     assert changed_keys(Config(), read_config(file, {}, {}).config) == [
         ("cluster", "status_period_s"),
         ("cluster", "seed"),

@@ -22,7 +22,7 @@ async def ask(served: Served, method: str, path: str, **options: Any) -> tuple[i
 
 @pytest.mark.parametrize("path", ["/api/auth/login", "/api/v1/auth/login"])
 async def test_login_response_is_that_of_the_go_gateway(served: Served, captures: Path, path: str) -> None:
-    result = json.loads((captures / "rest_auth.json").read_text())
+    result = json.loads((captures / "rest_auth.json").read_text("utf-8"))
     asked: dict[str, tuple[str, dict[str, Any]]] = {
         "login bad password": ("POST", {"json": {"username": "admin", "password": "x"}}),
         "login no user": ("POST", {"json": {"username": "nobody", "password": "x"}}),
@@ -62,7 +62,7 @@ def shape(value: Any, path: str = "") -> set[tuple[str, str]]:
 
 
 async def test_admin_responses_have_the_format_of_the_go_gateway(serve: Serve, captures: Path) -> None:
-    result = json.loads((captures / "rest_leader.json").read_text())
+    result = json.loads((captures / "rest_leader.json").read_text("utf-8"))
     async with serve() as served:
         leader = await _leader(served)
         for path in RestCall:

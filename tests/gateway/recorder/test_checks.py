@@ -38,6 +38,7 @@ from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.core.alerts.test_channels import Chat
 from tests.gateway.served import until
 from tests.gateway.test_service import Manager
+from tests.systems import CONFIG_HOME, DATA_HOME
 
 ADMIN = Credentials("admin", "admin123")
 NOWHERE = ClusterConfig("billing", (parse_address("http://127.0.0.1:1"),), ADMIN)
@@ -52,7 +53,7 @@ def nodes() -> SimulatedCluster:
 async def orders(
     nodes: SimulatedCluster, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> AsyncIterator[ClusterConfig]:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
     gateway = Gateway({"": nodes}, GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2)))
     async with gateway.serving():
         yield ClusterConfig("orders", tuple(parse_address(port.url) for port in gateway.ports.values()), ADMIN)
@@ -141,7 +142,7 @@ async def test_mistake_in_the_settings_is_not_delivering(orders: ClusterConfig, 
 async def test_systemd_page_and_heartbeat_show_that_another_process_has_the_journal(
     orders: ClusterConfig, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setenv(CONFIG_HOME, str(tmp_path))
     monkeypatch.setenv("no_proxy", "*")
     other = Recorder(journal_of(orders, journal_folder()), describe_run(orders, make_clock()()))
     switch = Chat()

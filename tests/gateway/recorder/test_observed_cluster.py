@@ -61,6 +61,7 @@ from helios_gateway.websocket.hub import WHOLE_CLUSTER
 from tests.core.journal.checks import check_whole
 from tests.e2e.attacks.test_attacks_on_tokens import forgeries
 from tests.gateway.served import until
+from tests.systems import DATA_HOME
 
 ADMIN = Credentials("admin", "admin123")
 
@@ -94,7 +95,7 @@ class Observed:
 
 @pytest.fixture
 async def observed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Observed]:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
     nodes = SimulatedCluster(Simulation(seed=7, nodes=3, is_calm=True), now_ns=make_clock())
     options = GatewayOptions(DEMO_ACCOUNTS, port=0, node=None, limits=Limits(status_s=0.2))
     gateway = Gateway({"": nodes}, options)
@@ -204,7 +205,7 @@ async def test_client_without_a_node_follows_the_leader_through_a_complete_outag
 
 
 async def test_client_can_connect_before_any_member_is_known(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
     config = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
     cluster = ObservedCluster(config, SettingsFile(tmp_path))
     gateway = Gateway({"orders": cluster}, GatewayOptions(DEMO_ACCOUNTS, port=0, limits=Limits(status_s=0.05)))
@@ -461,7 +462,7 @@ async def test_each_cluster_has_a_path_with_its_name(observed: Observed) -> None
 
 
 async def test_page_says_why_a_cluster_was_never_reached(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
     config = ClusterConfig("orders", (parse_address("etcd://127.0.0.1:9"),), Credentials())
     cluster = ObservedCluster(config, SettingsFile(tmp_path))
     running = asyncio.create_task(cluster.run())
@@ -596,7 +597,7 @@ async def test_cluster_that_fails_at_every_start_sends_an_alert(
     (tmp_path / "settings.toml").write_text('[alerts]\ncommand = "page"\n')
     monkeypatch.setattr("helios_desktop.core.monitor.monitor._until_tick_s", lambda _now_ns: 0.01)
     monkeypatch.setattr("helios_desktop.core.alerts.conditions.DELAYS_S", {"observer_lost": 0.0})
-    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))
+    monkeypatch.setenv(DATA_HOME, str(tmp_path))
     cluster = ObservedCluster(ClusterConfig("orders", (), ADMIN), SettingsFile(tmp_path))
     async with in_background(cluster.run(), "cluster"), asyncio.timeout(30):
         assert (await sent.get()).id.startswith("orders-observer_lost-")

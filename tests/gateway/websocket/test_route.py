@@ -257,7 +257,7 @@ async def test_socket_is_closed_when_the_last_token_of_its_session_expires(serve
 
 
 async def test_failed_handshakes_have_the_errors_of_the_go_gateway(served: Served, captures: Path) -> None:
-    cases = {case["case"]: case for case in json.loads((captures / "handshake_failures.json").read_text())}
+    cases = {case["case"]: case for case in json.loads((captures / "handshake_failures.json").read_text("utf-8"))}
     upgrade = {
         "Connection": "Upgrade",
         "Upgrade": "websocket",

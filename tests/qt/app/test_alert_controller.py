@@ -132,5 +132,5 @@ async def test_alert_is_also_given_to_the_command(desk: Desk, live: Story, tmp_p
     desk.open(live)
     lose_leader(live)
     wait(5, live)
-    await until(lambda: path.exists() and bool(path.read_text()))
-    assert json.loads(path.read_text())["summary"].startswith("node1 is stopped")
+    await until(lambda: path.exists() and bool(path.read_text("utf-8")))
+    assert json.loads(path.read_text("utf-8"))["summary"].startswith("node1 is stopped")

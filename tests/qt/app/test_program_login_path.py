@@ -53,7 +53,7 @@ class SavedClusterMonitor:
     @property
     def text(self) -> str:
         """The text of the file."""
-        return self.saved_clusters.path.read_text()
+        return self.saved_clusters.path.read_text("utf-8")
 
 
 @pytest.fixture

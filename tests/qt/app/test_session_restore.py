@@ -80,8 +80,8 @@ async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) 
         )
         session.shown = await program.fleet.open(prod)
         await program.fleet.open(BARE)
-    assert "drowssap" not in home.file.path.read_text()
-    assert "kept" not in home.file.path.read_text()
+    assert "drowssap" not in home.file.path.read_text("utf-8")
+    assert "kept" not in home.file.path.read_text("utf-8")
 
     async with home.run() as (program, session):
         await until(lambda: len(names(program)) == 2 and bool(session.waiting))

@@ -18,6 +18,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_config
 from tests.qt.connect.checks import pass_all
 from tests.qt.scene import FakeHost
+from tests.systems import HOME
 
 # The offscreen platform says so of every window whose size is fixed.
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -190,7 +191,7 @@ async def test_a_name_saves_a_profile_that_holds_no_secret(asked: Asked) -> None
     assert saved is not None
     assert answer is not None
     assert (saved.username, saved.environment) == ("ops", "PROD")
-    assert "s3cret" not in asked.host.saved_clusters.path.read_text()
+    assert "s3cret" not in asked.host.saved_clusters.path.read_text("utf-8")
     assert (answer.config.name, answer.config.environment) == ("prod-eu", "PROD")
     assert (answer.saved_id, answer.config.credentials.password) == (saved.id, "s3cret")
     assert "s3cret" not in repr(answer)
@@ -220,7 +221,7 @@ async def test_a_broken_profile_file_is_shown_and_left_as_it_is(asked: Asked) ->
     path.write_text("[profiles.x\n")
     asked.fill("localhost:8080", name="local")
     assert await asked.is_open_with("name", str(path))
-    assert path.read_text() == "[profiles.x\n"
+    assert path.read_text("utf-8") == "[profiles.x\n"
 
 
 async def test_editing_a_profile_keeps_what_the_dialog_does_not_show(qtbot: QtBot, host: FakeHost) -> None:
@@ -469,7 +470,7 @@ async def test_no_warning_about_a_password_that_was_not_entered(asked: Asked, ad
 async def test_a_chosen_file_is_described_at_once_and_saved_with_its_absolute_path(
     asked: Asked, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.setenv(HOME, str(tmp_path))
     leaf = trustme.CA().issue_cert("one", common_name="ada", not_after=datetime(2035, 12, 20, tzinfo=UTC))
     leaf.cert_chain_pems[0].write_to_path(tmp_path / "ada.crt")
     leaf.private_key_pem.write_to_path(tmp_path / "ada.key")

@@ -1,6 +1,5 @@
 """*Log files* in the Connect dialog."""
 
-import os
 import subprocess
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -15,6 +14,7 @@ from helios_desktop.qt.connect.log_files import _COMMANDS
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
+from tests.systems import posix_shell
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -29,12 +29,12 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
     made.deleteLater()
 
 
-@pytest.mark.skipif(os.name != "posix", reason="the commands are for the shell of a member")
+@posix_shell
 @pytest.mark.parametrize("command", [command for _title, command in _COMMANDS])
 def test_command_that_saves_a_log_overwrites_no_file(tmp_path: Path, command: str) -> None:
     for text in ("first", "second"):
         subprocess.run(["bash", "-c", f"sudo() {{ echo {text}; }}; {command}"], cwd=tmp_path, check=False)
-    assert [path.read_text() for path in tmp_path.glob("cp1.*")] == ["first\n"]
+    assert [path.read_text("utf-8") for path in tmp_path.glob("cp1.*")] == ["first\n"]
 
 
 async def shown_dialog(window: MainWindow, until: Until) -> ConnectDialog:

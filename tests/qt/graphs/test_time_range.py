@@ -25,6 +25,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run
 from tests.qt.scene import NS, START_S, Story
+from tests.systems import sets_time_zone
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
@@ -156,7 +157,7 @@ def berlin() -> Iterator[None]:
     time.tzset()
 
 
-@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@sets_time_zone
 @pytest.mark.usefixtures("berlin")
 def test_typed_range_before_the_end_of_daylight_saving_time_keeps_its_offset(panel: GraphsPanel) -> None:
     summer_s = START_S - 30 * 86_400
@@ -173,7 +174,7 @@ def times_on_axis(panel: GraphsPanel) -> list[str]:
     return [text.replace(NBSP, "").replace("\N{MINUS SIGN}", "-") for *_, text in draw.call_args.args[-1]]
 
 
-@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@sets_time_zone
 @pytest.mark.usefixtures("berlin")
 @pytest.mark.parametrize(
     ("times", "span_s", "expected"),
@@ -200,7 +201,7 @@ def test_narrow_axis_has_several_times(panel: GraphsPanel, live: Story, span_s: 
     assert len(times_on_axis(panel)) >= 2
 
 
-@pytest.mark.skipif(not hasattr(time, "tzset"), reason="Windows cannot change the time zone of a process")
+@sets_time_zone
 @pytest.mark.usefixtures("berlin")
 def test_copied_times_keep_their_offsets_when_summer_time_ends(panel: GraphsPanel, actions: GraphActions) -> None:
     panel.view.set_appearance(DARK, TimeStyle.LOCAL)

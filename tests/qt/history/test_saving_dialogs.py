@@ -214,7 +214,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     banner = window.panels.banner
     await until(banner.open_file.isVisible)
     assert window.view.story is not None
-    assert f"<h1>{window.view.story.title}" in (tmp_path / "report.html").read_text()
+    assert f"<h1>{window.view.story.title}" in (tmp_path / "report.html").read_text("utf-8")
     banner.open_file.click()
     assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
     assert banner.text.startswith("Cannot open ")

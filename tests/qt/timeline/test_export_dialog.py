@@ -148,7 +148,7 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     written = QSignalSpy(dialog.written)
     dialog.start()
     await settled()
-    lines = [json.loads(line) for line in path.read_text().splitlines()]
+    lines = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert lines[0]["type"] == "meta"
     assert lines[0]["filter"]["hidden_types"] == sorted(NO_PONGS.hidden_types)
     assert [line["summary"] for line in lines[1:]] == ["p0 was added to the cluster", "p2 was added to the cluster"]
@@ -162,7 +162,7 @@ async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Mon
     dialog.path.setText(str(tmp_path / "out.csv"))
     dialog.start()
     await settled()
-    assert len((tmp_path / "out.csv").read_text().splitlines()) == 5
+    assert len((tmp_path / "out.csv").read_text("utf-8").splitlines()) == 5
 
 
 async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until) -> None:
@@ -173,7 +173,7 @@ async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, 
     dialog.path.setText(str(path))
     dialog.start()
     await settled()
-    meta, *records = [json.loads(line) for line in path.read_text().splitlines()]
+    meta, *records = [json.loads(line) for line in path.read_text("utf-8").splitlines()]
     assert [record["data"]["new_leader"] for record in records] == ["node1", "node2"]
     assert meta["cluster"] == "Test"
     assert meta["exported_at"] > meta["range"]["to"], "it is the present, not the time that the replay shows"
@@ -233,7 +233,7 @@ async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, moni
     dialog.cancel.click()
     assert dialog.isVisible()
     await settled()
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
     assert os.listdir(tmp_path) == ["out.jsonl"]  # noqa: PTH208 - a listing of one folder, in a test
     assert "cancelled" in dialog.message.text()
     assert dialog.message.property("kind") == "dim"

@@ -169,7 +169,7 @@ async def test_export_says_whether_the_rows_were_limited(qtbot: QtBot, tmp_path:
     dialog.formats.show_value(Format.EVENTS)
     said = await dialog._write_chosen()(path, lambda _done: None, lambda: False)
     assert ("newest" in said, "newest" in dialog.scope.name) == (is_cut, is_cut)
-    assert json.loads(path.read_text().splitlines()[0])["complete"] is not is_cut
+    assert json.loads(path.read_text("utf-8").splitlines()[0])["complete"] is not is_cut
     dialog.reject()
     await settled()
 

@@ -74,8 +74,8 @@ async def read_from(client: EtcdClient, call: Call, member_id: str) -> tuple[str
 
     async def read() -> tuple[str, float]:
         await asyncio.sleep(random.uniform(0, _JITTER_S))  # noqa: S311 - no secret
-        since_s = time.monotonic()
-        return await client.read(call), time.monotonic() - since_s
+        since_s = time.perf_counter()
+        return await client.read(call), time.perf_counter() - since_s
 
     calls: list[asyncio.Task[tuple[str, float]]] = []
     running: set[asyncio.Task[tuple[str, float]]] = set()

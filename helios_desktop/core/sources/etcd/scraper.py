@@ -128,7 +128,7 @@ class Scraper:
         raise CallError(failure)
 
     async def _request(self, http: aiohttp.ClientSession, member_id: str) -> MetricsResponse:
-        since_s = time.monotonic()
+        since_s = time.perf_counter()
         try:
             async with (
                 patient_timeout(KEPT_STREAM_TIMEOUT_S if self._route.keeps_streams else METRICS_TIMEOUT_S),
@@ -139,7 +139,7 @@ class Scraper:
             raise CallError(_TIMED_OUT) from None
         except (aiohttp.ClientError, OSError) as error:
             raise CallError(Failure(Cause.UNREACHABLE, type(error).__name__)) from None
-        took_s = time.monotonic() - since_s
+        took_s = time.perf_counter() - since_s
         if took_s > METRICS_TIMEOUT_S and self.port is not None:
             raise CallError(_TIMED_OUT)
         try:

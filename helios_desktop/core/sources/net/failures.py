@@ -213,9 +213,13 @@ _ON_THE_WAY: Final = {
 _RENEWAL: Final = "The new file is used without a restart."
 _RENEWAL_ON_NODE: Final = "Renew it on the node. The new one is used immediately."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
+INSTEAD_OF_SSH: Final = (
+    "Run this program in WSL. Or forward one port per member, as with `ssh -N -L 12379:127.0.0.1:2379 HOST`, and "
+    "connect to etcd://127.0.0.1:12379,… with --cacert, --cert and --key."
+)
 _NEXT_STEPS: Final = {
     Diagnosis.SSH_NOT_INSTALLED: "Install the OpenSSH client (openssh-client).",
-    Diagnosis.SSH_OF_WINDOWS: "Run this program in WSL, or connect with etcd:// through a tunnel.",
+    Diagnosis.SSH_OF_WINDOWS: INSTEAD_OF_SSH,
     Diagnosis.SSH_HOST_KEY_CHANGED: (
         "Someone may be intercepting the connection. If the machine was reinstalled, remove its old key from "
         "known_hosts, and reconnect."

@@ -1,7 +1,6 @@
 """Maps the errors of aiohttp, ssl and the system to a `Failure`."""
 
 import errno
-import os
 import socket
 import ssl
 from dataclasses import replace
@@ -14,6 +13,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import Failure, detail_of
 from helios_desktop.core.sources.net.proxies import Proxy, through
 from helios_desktop.core.sources.net.tls import TrustError
+from helios_desktop.core.system.portable import system_reason
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
 """What can go wrong while connecting. The errors of ssl and timeouts are OSErrors."""
@@ -96,7 +96,7 @@ def ssl_error_in(error: BaseException | None) -> ssl.SSLError | None:
 def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
     if isinstance(error, ssl.SSLEOFError):
         return Cause.UNREACHABLE, _CLOSED
-    text = os.strerror(error.errno) if error.errno else str(error) or _CLOSED
+    text = system_reason(error) or str(error) or _CLOSED
     if isinstance(error, socket.gaierror):
         return Cause.UNKNOWN_HOST, error.strerror or "unknown host"
     if isinstance(error, ConnectionRefusedError) or error.errno == errno.ECONNREFUSED:
@@ -105,7 +105,7 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
         return Cause.TIMEOUT, text
     # If a name has several addresses and all fail, asyncio joins the messages and leaves out the error number.
     if error.errno is None and f"[Errno {errno.ECONNREFUSED}]" in text:
-        return Cause.REFUSED, os.strerror(errno.ECONNREFUSED)
+        return Cause.REFUSED, "Connection refused"
     return Cause.UNREACHABLE, text
 
 

@@ -19,6 +19,7 @@ from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failu
 from helios_desktop.core.sources.net.proxies import Proxy, proxy_of
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.net.x509 import X509, read_der
+from helios_desktop.core.system.portable import IS_WINDOWS
 
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25
 """How long to wait before the next IP address of a name is tried in parallel, as in aiohttp."""
@@ -97,7 +98,7 @@ async def _connect(
         where = await _destination(address)
         transport, _protocol = await loop.create_connection(lambda: protocol, ssl=tls, **options, **where)
         return transport
-    if sys.platform == "win32":
+    if IS_WINDOWS:
         raise OSError("unix sockets are not supported on Windows")
     path = re.sub("^@", "\0", address.host)  # Go's notation for Linux's abstract sockets
     try:

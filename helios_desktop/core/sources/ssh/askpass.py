@@ -9,6 +9,7 @@ import contextlib
 import os
 import re
 import shutil
+import sys
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -72,8 +73,11 @@ class Askpass:
         os.write(self._answers, secret_line(text))
 
     def _open_pipe(self, name: str, stack: contextlib.ExitStack) -> int:
-        os.mkfifo(self.folder / name, 0o600)
-        descriptor = os.open(self.folder / name, os.O_RDWR | os.O_NONBLOCK)
+        flags = os.O_RDWR
+        if sys.platform != "win32":
+            os.mkfifo(self.folder / name, 0o600)
+            flags |= os.O_NONBLOCK
+        descriptor = os.open(self.folder / name, flags)
         stack.callback(os.close, descriptor)
         return descriptor
 
@@ -95,6 +99,6 @@ def secret_line(text: str) -> bytes:
 def _parent_folder() -> str:
     for folder in (os.environ.get("XDG_RUNTIME_DIR", ""), tempfile.gettempdir(), "/tmp", str(Path.home())):  # noqa: S108 - only the parent
         is_usable = _USABLE_PARENT.fullmatch(folder) and os.access(folder, os.W_OK)
-        if is_usable and not os.statvfs(folder).f_flag & getattr(os, "ST_NOEXEC", 0):
+        if sys.platform != "win32" and is_usable and not os.statvfs(folder).f_flag & getattr(os, "ST_NOEXEC", 0):
             return folder
     raise PermissionError(0, "set TMPDIR to a short path that allows programs")

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import ipaddress
 import math
-import sys
 import time
 from collections.abc import AsyncIterator, Hashable, Iterator
 from dataclasses import replace
@@ -21,6 +20,7 @@ from helios_desktop.core.sources.ssh.errors import login_failure, needs_password
 from helios_desktop.core.sources.ssh.master import QUERY_TIMEOUT_S, SUDO_PROMPT, Master, NotStartedError, SshChannel
 from helios_desktop.core.sources.ssh.process import Process
 from helios_desktop.core.sources.ssh.questions import Conversation, Secret, SshQuestions, secrets_for
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.tasks import run_until_first_end
 
 CONNECT_TIMEOUT_S: Final = 5
@@ -223,7 +223,7 @@ class SshMachine:
         return None
 
     async def _start_master(self, conversation: Conversation) -> Master:
-        if sys.platform == "win32":
+        if IS_WINDOWS:
             detail = "the ssh of Windows cannot share a connection"
             raise CallError(Failure(Cause.SSH_UNUSABLE, detail, diagnosis=Diagnosis.SSH_OF_WINDOWS))
         self._settings = await self._read_settings()

@@ -5,6 +5,7 @@ import contextlib
 import os
 import signal
 import subprocess
+import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, cast
 
@@ -83,11 +84,11 @@ class Process(asyncio.SubprocessProtocol):
         """See `SubprocessProtocol`."""
         self._drained.set()
 
-    def terminate(self, number: int = signal.SIGTERM) -> None:
+    def terminate(self, *, kills: bool = False) -> None:
         """End the process and its children, such as the `ssh` to a jump host."""
-        if not self.exited.is_set():
+        if sys.platform != "win32" and not self.exited.is_set():
             with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(self.id, number)
+                os.killpg(self.id, signal.SIGKILL if kills else signal.SIGTERM)
 
     async def finish(self, within_s: float = _GRACE_S) -> None:
         """Wait for the end and the last output of the process; kill it if that takes longer.
@@ -100,7 +101,7 @@ class Process(asyncio.SubprocessProtocol):
                 async with asyncio.timeout(within_s):
                     await self._drained.wait()
         finally:
-            self.terminate(signal.SIGKILL)
+            self.terminate(kills=True)
             try:
                 await self.exited.wait()
             finally:

@@ -17,7 +17,7 @@ START_NS = 1_800_000_000 * NS
 def observations(name: str) -> Iterator[Observation]:
     """Yield what a session for each member has observed, with a tick per second."""
     last_tick = 0
-    for line in (CAPTURES / f"{name}.jsonl").read_text().splitlines():
+    for line in (CAPTURES / f"{name}.jsonl").read_text("utf-8").splitlines():
         record = json.loads(line)
         while last_tick < int(record["t"]):
             last_tick += 1

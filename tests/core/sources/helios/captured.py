@@ -12,7 +12,7 @@ def captured_frames(folder: Path, pattern: str = "*.jsonl") -> list[str]:
     return [
         record["raw"]
         for file in files
-        for record in map(json.loads, file.read_text().splitlines())
+        for record in map(json.loads, file.read_text("utf-8").splitlines())
         if record["dir"] == "recv" and record.get("raw")
     ]
 

@@ -243,14 +243,14 @@ def test_empty_leader_of_a_go_gateway_is_unknown(captures: Path) -> None:
 def test_rest_responses_are_decoded_as_bodies(
     captures: Path, role: str, path: str, message_type: str, kind: type
 ) -> None:
-    answers = json.loads((captures / f"rest_{role}.json").read_text())
+    answers = json.loads((captures / f"rest_{role}.json").read_text("utf-8"))
     if path not in answers:
         pytest.skip(f"{path} was not captured on a {role}")
     assert isinstance(decode_body(message_type, json.dumps(answers[path]["body"])), kind)
 
 
 def test_aggregated_latency_from_rest_is_the_total(captures: Path) -> None:
-    answer = json.loads((captures / "rest_leader.json").read_text())["/admin/cluster/latency"]["body"]
+    answer = json.loads((captures / "rest_leader.json").read_text("utf-8"))["/admin/cluster/latency"]["body"]
     body = decode_body("latency", json.dumps(answer))
     assert isinstance(body, Latency)
     assert body.aggregated is None
@@ -260,7 +260,7 @@ def test_aggregated_latency_from_rest_is_the_total(captures: Path) -> None:
 
 
 def test_missing_snapshot_has_no_index(captures: Path) -> None:
-    answer = json.loads((captures / "rest_leader.json").read_text())["/admin/cluster/snapshot"]["body"]
+    answer = json.loads((captures / "rest_leader.json").read_text("utf-8"))["/admin/cluster/snapshot"]["body"]
     body = decode_body("snapshot", json.dumps(answer))
     assert isinstance(body, Snapshot)
     assert body.index is None

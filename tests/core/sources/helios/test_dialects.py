@@ -547,7 +547,7 @@ def history_of(data: object) -> UptimeHistory:
 
 
 def test_captured_uptime_history_is_decoded_completely(captures: Path) -> None:
-    answers = json.loads((captures / "rest_leader.json").read_text())
+    answers = json.loads((captures / "rest_leader.json").read_text("utf-8"))
     history = history_of(answers["/admin/cluster/uptime/history?max_events=5&max_sessions=3"]["body"])
     assert history.node_id == "node-1"
     assert [(event.type, event.state, event.term, event.leader_id) for event in history.events] == [

@@ -21,6 +21,7 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.core.sources.proxy import proxied
+from tests.systems import posix_files
 from tests.trust import trusting
 
 INTERNAL = "gw.raft.internal"
@@ -195,6 +196,7 @@ async def test_endless_recording_is_not_saved(monkeypatch: pytest.MonkeyPatch, t
     assert (tmp_path / "part").stat().st_size < 2 << 20
 
 
+@posix_files
 async def test_full_disk_is_not_the_fault_of_the_gateway(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     # Not /dev/full: a download first deletes its target, and root can delete a device.
     class FullFile(io.BytesIO):

@@ -41,7 +41,7 @@ def _password_hash() -> str:
 
 def _make_key(path: Path, passphrase: str = "") -> str:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-a", "1", "-N", passphrase, "-f", path], check=True)
-    return path.with_suffix(".pub").read_text()
+    return path.with_suffix(".pub").read_text("utf-8")
 
 
 class Node:
@@ -83,11 +83,11 @@ class Node:
 
     def log(self, part: str = "") -> list[str]:
         """Return the lines of sshd and sudo that contain a text."""
-        return [line for line in (self.folder / "auth.log").read_text().splitlines() if part in line]
+        return [line for line in (self.folder / "auth.log").read_text("utf-8").splitlines() if part in line]
 
     def processes(self) -> dict[int, str]:
         """Return the command lines of its processes by id."""
-        return processes(lambda folder: (folder / "root/etc/node").read_text() == str(self.folder))
+        return processes(lambda folder: (folder / "root/etc/node").read_text("utf-8") == str(self.folder))
 
 
 def processes(is_wanted: Callable[[Path], bool]) -> dict[int, str]:

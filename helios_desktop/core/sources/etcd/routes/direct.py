@@ -136,14 +136,14 @@ class DirectRoute:
         """
         if proxy_of(self._address) is not None:
             return None
-        since_s = time.monotonic()
+        since_s = time.perf_counter()
         try:
             async with patient_timeout(timeout_s):
                 transport = await open_stream(self._address, asyncio.Protocol())
         except CONNECT_ERRORS as error:
             raise CallError(failure_of_error(error, self._address)) from None
         transport.abort()
-        return time.monotonic() - since_s
+        return time.perf_counter() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
         """Read the expiry in a new handshake, because the open connection can be older than the certificate."""

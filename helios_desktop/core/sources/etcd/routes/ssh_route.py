@@ -295,12 +295,12 @@ class SshRoute:
 
     async def measure_connect(self, timeout_s: float) -> float | None:
         """Return the round trip to the machine's shell; through another machine, including a handshake from there."""
-        site, since_s = self.prepared_site(), time.monotonic()
+        site, since_s = self.prepared_site(), time.perf_counter()
         await site.master.ping(timeout_s)
         if site.master.is_opening:
             return None  # a slow sudo is not a frozen member
         if site.is_local:
-            return time.monotonic() - since_s
+            return time.perf_counter() - since_s
         streams = [stream for port in self._ports.values() for stream in port.streams]
         try:
             await self.locate()
@@ -309,7 +309,7 @@ class SshRoute:
             for stream in streams:
                 stream.transport.abort()
             raise
-        return time.monotonic() - since_s
+        return time.perf_counter() - since_s
 
     async def read_certificate_expiry(self) -> int | None:
         """Return when the certificate expires, in seconds since the epoch; None if unknown. Raises `CallError`."""

@@ -29,6 +29,7 @@ from helios_desktop.core.sources.etcd_logs.parse.redaction import safe_text
 from helios_desktop.core.sources.etcd_logs.parse.tally import MAX_BURSTS, condensed
 from helios_desktop.core.sources.etcd_logs.parse.thinning import fair_share, joined_ranges, thinned
 from helios_desktop.core.sources.source import STANDARD_INPUT, FilesError
+from helios_desktop.core.system.portable import open_without_waiting
 
 MAX_FILES: Final = 100_000
 MAX_KEPT: Final = 100_000
@@ -185,7 +186,7 @@ class _Reading:
     def read_path(self, path: Path, size: int | None, *, is_required: bool) -> None:
         name, before = _name(path), self._done
         try:
-            opened = nullcontext(sys.stdin.buffer) if path == STANDARD_INPUT else _open(path)
+            opened = nullcontext(sys.stdin.buffer) if path == STANDARD_INPUT else open_without_waiting(path)
         except OSError as error:
             if is_required:
                 raise _unreadable(path, error) from error
@@ -316,13 +317,6 @@ class _Reading:
             share = fair_share((len(file.warnings) for file in self.files), MAX_BURSTS)
             self.files = [replace(file, warnings=tuple(condensed(file.warnings, share))) for file in self.files]
             self._bursts = MAX_BURSTS
-
-
-def _open(path: Path) -> IO[bytes]:
-    """Open a file, without waiting for ever if it is a pipe without a writer."""
-    descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
-    os.set_blocking(descriptor, True)
-    return os.fdopen(descriptor, "rb")
 
 
 def _open_entry(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> IO[bytes] | None:

@@ -230,7 +230,7 @@ class _Parser:
             written = fields["ts"]
             at_s = datetime.fromisoformat(written).timestamp() if isinstance(written, str) else written
             self._add(writer, stamp, at_s, fields, len(text))
-        except (ValueError, KeyError, TypeError, OverflowError, RecursionError):
+        except (ValueError, KeyError, TypeError, OverflowError, OSError, RecursionError):
             writer.unreadable += 1
             # After a crash, the next line continues one that was written in part.
             if (start := text.rfind(JSON_START)) > 0:
@@ -351,7 +351,7 @@ class _Parser:
                 self._unreadable += 1
             else:
                 self._read_about(origin, program, stamp, text)
-        except (ValueError, TypeError, OverflowError, RecursionError):
+        except (ValueError, TypeError, OverflowError, OSError, RecursionError):
             self._writer(origin).unreadable += 1
 
     def _add_undated(self, writer: _Writer, later_s: float = 0, later_stamp: str = "") -> None:

@@ -19,6 +19,7 @@ from helios_desktop.core.sources.net.failures import CallError, Failure
 from helios_desktop.core.sources.net.streams import Receiver
 from helios_desktop.core.sources.net.tls import Tls
 from tests.core.sources.proxy import proxied
+from tests.systems import posix_files
 from tests.trust import trusting
 
 AUTHORITY = trustme.CA()
@@ -75,6 +76,7 @@ async def test_failure_of_the_proxy_says_nothing_about_the_member(monkeypatch: p
     assert (await failure_of(route_to("etcds://one"))).cause is Cause.PROXY
 
 
+@posix_files
 async def test_missing_socket_means_that_the_member_is_stopped() -> None:
     assert (await failure_of(route_to("unix:///absent/etcd.sock"))).cause is Cause.REFUSED
 

@@ -226,7 +226,7 @@ async def test_without_a_user_a_refused_login_to_an_unreachable_member_is_repeat
     monkeypatch.setattr("helios_desktop.core.sources.ssh.machine.MAX_LOGIN_RETRY_S", 0.1)
     first, second = install(laptop.add_node("cp1")), install(laptop.add_node("cp2"))
     first.write("/etc/hosts", "0.0.0.0 cp2\n")
-    keys = (second.folder / "etc/ssh/keys").read_text()
+    keys = (second.folder / "etc/ssh/keys").read_text("utf-8")
     second.write("/etc/ssh/keys", "")
     async with serving() as member:
         endpoint = endpoint_of(member, host="cp2")

@@ -21,6 +21,7 @@ from helios_desktop.core.sources.etcd_logs.parse.files import read_files
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile
 from helios_desktop.core.sources.source import FilesError
 from tests.core.sources.etcd_logs.written import LEADER, written
+from tests.systems import posix_files
 
 COUNT = 300
 LOG = "".join(f"{written(LEADER, second)}\n" for second in range(COUNT)).encode()
@@ -97,6 +98,7 @@ def test_damage_raises_only_the_error_for_the_user(packing: str, tmp_path: Path)
         assert read(good, saved(tmp_path / "damaged", bytes(data[: rng.randrange(2 * len(data))])))
 
 
+@posix_files
 def test_folder_is_read_once_without_pipes_devices_and_loops(tmp_path: Path) -> None:
     log = saved(tmp_path / "pods/etcd/0.log", LOG)
     saved(tmp_path / "db", random.Random(1).randbytes(5000) + LOG)
@@ -107,6 +109,7 @@ def test_folder_is_read_once_without_pipes_devices_and_loops(tmp_path: Path) -> 
     assert [(Path(file.name).name, file.total) for file in read(tmp_path, log)] == [("db", 0), ("0.log", COUNT)]
 
 
+@posix_files
 def test_waiting_for_a_silent_pipe_can_be_cancelled() -> None:
     reader, writer = os.pipe()
     on_progress = Mock(side_effect=[None, None, CancelledError])
@@ -116,6 +119,7 @@ def test_waiting_for_a_silent_pipe_can_be_cancelled() -> None:
     os.close(writer)
 
 
+@posix_files
 def test_pipe_is_read_with_an_unknown_total() -> None:
     reader, writer = os.pipe()
     os.write(writer, LOG[:4000])

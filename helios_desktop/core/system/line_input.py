@@ -1,0 +1,69 @@
+"""Reads one line from the terminal."""
+
+import asyncio
+import os
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import Any, Final, TextIO
+
+_MAX_LINE_BYTES: Final = 4096
+"""A terminal accepts no longer line."""
+_INPUT_MODES, _LOCAL_MODES, _CHARACTERS = 0, 3, 6
+"""Positions in the result of `termios.tcgetattr`."""
+
+if sys.platform == "win32":
+    import getpass
+
+    async def read_line(descriptor: int, out: TextIO, text: str, *, is_secret: bool) -> str:
+        """Write the text, and return the next line. The loop cannot wait for a console, so this blocks it."""
+        return getpass.getpass(text, out)
+else:
+    import termios
+
+    async def read_line(descriptor: int, out: TextIO, text: str, *, is_secret: bool) -> str:
+        """Write the text, and return the next line without its end; "" at the end of the input."""
+        loop, is_readable, line = asyncio.get_running_loop(), asyncio.Event(), b""
+        try:
+            with _line_input(descriptor, echoes=not is_secret):
+                out.write(text)
+                out.flush()
+                loop.add_reader(descriptor, is_readable.set)
+                try:
+                    await is_readable.wait()
+                finally:
+                    loop.remove_reader(descriptor)
+                line = os.read(descriptor, _MAX_LINE_BYTES)
+        except (OSError, termios.error):
+            return ""  # the terminal was closed
+        finally:
+            if is_secret or not line.endswith(b"\n"):
+                with suppress(OSError):
+                    out.write("\n")
+                    out.flush()
+        return os.fsdecode(line[:-1]) if line.endswith(b"\n") else ""
+
+    @contextmanager
+    def _line_input(descriptor: int, *, echoes: bool) -> Iterator[None]:
+        """Let the terminal collect one line.
+
+        What was typed before is discarded, since it is no answer. So is the rest at the end, or the shell would get a
+        part of a password.
+        """
+        before, modes = termios.tcgetattr(descriptor), termios.tcgetattr(descriptor)
+        modes[_INPUT_MODES] |= termios.ICRNL
+        modes[_LOCAL_MODES] |= termios.ICANON | termios.ECHO
+        if not echoes:
+            modes[_LOCAL_MODES] &= ~(termios.ECHO | termios.ECHONL)
+            # After Ctrl-Z and `fg`, the terminal would show the secret.
+            modes[_CHARACTERS][termios.VSUSP] = os.fpathconf(descriptor, "PC_VDISABLE")
+        _discard_input_and_set(descriptor, modes)
+        try:
+            yield
+        finally:
+            with suppress(termios.error):  # the terminal was closed
+                _discard_input_and_set(descriptor, before)
+
+    def _discard_input_and_set(descriptor: int, modes: list[Any]) -> None:
+        termios.tcflush(descriptor, termios.TCIFLUSH)  # Linux's TCSAFLUSH misses keys that the driver still holds
+        termios.tcsetattr(descriptor, termios.TCSAFLUSH, modes)

@@ -1,0 +1,72 @@
+"""What differs between systems: the clock, commands, addresses of files, pipes, and the texts of errors."""
+
+import os
+import re
+import shlex
+import sys
+import time
+from collections.abc import Iterable
+from glob import glob
+from pathlib import Path
+from typing import IO, Final
+
+IS_WINDOWS: Final = sys.platform == "win32"
+"""Code that uses a name which one system lacks compares `sys.platform` instead: mypy understands only that."""
+
+
+def elapsed_ns() -> int:
+    """Return the time of a steady clock that continues while the machine sleeps.
+
+    `time.monotonic` stops then on Linux and macOS. On Windows it has steps of 15.6 ms before Python 3.13, so short
+    durations need this clock or `time.perf_counter`.
+    """
+    if sys.platform == "win32":
+        now_ns = time.perf_counter_ns()
+    else:
+        now_ns = time.clock_gettime_ns(getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
+    return now_ns
+
+
+def split_command(command: str) -> list[str]:
+    """Return the words of a command. On Windows, a backslash is part of a path. Raises ValueError for an open quote."""
+    words = shlex.shlex(command, posix=True)
+    words.whitespace_split, words.commenters, words.escape = True, "", "" if IS_WINDOWS else "\\"
+    return list(words)
+
+
+def join_command(words: Iterable[str]) -> str:
+    """Return a command for a shell on this machine: PowerShell on Windows. The words may be hostile."""
+    if not IS_WINDOWS:
+        return shlex.join(words)
+    # PowerShell also ends a text at typographic quotes.
+    quoted = ((word, re.sub("(['‘-‛])", r"\1\1", word)) for word in words)
+    return " ".join(word if re.fullmatch(r"[\w:./\\-]+", word) else f"'{inside}'" for word, inside in quoted)
+
+
+def expand_wildcards(names: Iterable[str]) -> list[str]:
+    """Replace each name that has a * with the files that match, if any. Only the shells of Windows do not do that."""
+    matches = ((name, glob(name) if IS_WINDOWS and "*" in name else []) for name in names)  # noqa: PTH207 - may be absolute
+    return [path for name, paths in matches for path in sorted(paths) or [name]]
+
+
+def sqlite_uri(path: Path) -> str:
+    """Return the URI of an absolute path. SQLite accepts the server of a network drive only as a part of the path."""
+    return re.sub("^file://(?!/)", "file:////", path.as_uri())
+
+
+def open_without_waiting(path: Path) -> IO[bytes]:
+    """Open a file for reading, even if it is a pipe that has no writer yet. Raises OSError."""
+    if sys.platform == "win32":
+        descriptor = os.open(path, os.O_RDONLY | os.O_BINARY)
+    else:
+        descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
+        os.set_blocking(descriptor, True)
+    return os.fdopen(descriptor, "rb")
+
+
+def system_reason(error: OSError) -> str:
+    """Return the system's text for an error, without the address that asyncio adds; "" if it has none."""
+    if isinstance(error, ConnectionRefusedError) and error.errno:
+        return "Connection refused"
+    # Most errors of Windows have the number of “Invalid argument”.
+    return (error.strerror or "").rstrip(".") if IS_WINDOWS or not error.errno else os.strerror(error.errno)

@@ -1,0 +1,27 @@
+"""What tests have to know about Windows: the marks for what it lacks, and where it keeps a user's files."""
+
+import stat
+from pathlib import Path
+from typing import Final
+
+import pytest
+
+from helios_desktop.core.system.portable import IS_WINDOWS
+
+posix_files: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such modes, links, devices, sockets or names")
+posix_processes: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such signals, limits or terminals")
+posix_shell: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows has no sh, and no ssh://")
+removes_open_file: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot delete or rename an open file")
+sets_time_zone: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot change the time zone of a process")
+
+HOME: Final = "USERPROFILE" if IS_WINDOWS else "HOME"
+CONFIG_HOME, DATA_HOME, STATE_HOME = (
+    "WIN_PD_OVERRIDE_LOCAL_APPDATA" if IS_WINDOWS else f"XDG_{kind}_HOME" for kind in ("CONFIG", "DATA", "STATE")
+)
+"""The variables that platformdirs reads."""
+
+
+def assert_mode(path: Path, mode: int) -> None:
+    """Check the permissions of a file. On Windows, which has none of this kind, it only has to exist."""
+    found = stat.S_IMODE(path.stat().st_mode)
+    assert IS_WINDOWS or found == mode, f"{path} has the mode {found:o}"
