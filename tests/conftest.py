@@ -46,6 +46,11 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
         terminalreporter.write_line(line, yellow=True)
 
 
+def pytest_make_parametrize_id(val: object, argname: str) -> str | None:
+    """Shorten a long name. pytest puts it into a variable, which has at most 32 767 characters on Windows."""
+    return f"{argname} of length {len(val)}" if isinstance(val, str | bytes) and len(val) > 1_000 else None
+
+
 def pytest_collection() -> None:
     """Collecting tests makes millions of objects, and little garbage."""
     gc.disable()

@@ -1,5 +1,6 @@
 """What tests have to know about Windows: the marks for what it lacks, and where it keeps a user's files."""
 
+import os
 import stat
 from pathlib import Path
 from typing import Final
@@ -14,11 +15,20 @@ posix_shell: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows has no sh, a
 removes_open_file: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot delete or rename an open file")
 sets_time_zone: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot change the time zone of a process")
 
+NO_SUCH_FILE: Final = "No such file|cannot find the|not found" if IS_WINDOWS else "No such file"
+"""A pattern: the C library, Windows and Wine each have their own text."""
 HOME: Final = "USERPROFILE" if IS_WINDOWS else "HOME"
 CONFIG_HOME, DATA_HOME, STATE_HOME = (
     "WIN_PD_OVERRIDE_LOCAL_APPDATA" if IS_WINDOWS else f"XDG_{kind}_HOME" for kind in ("CONFIG", "DATA", "STATE")
 )
 """The variables that platformdirs reads."""
+
+
+def bare_environment(home: Path) -> dict[str, str]:
+    """Return the few variables that a program needs, for a user with this home folder."""
+    if IS_WINDOWS:
+        return {HOME: str(home), DATA_HOME: str(home)} | {name: os.environ[name] for name in ("SYSTEMROOT", "TEMP")}
+    return {HOME: str(home), "PATH": "/usr/bin:/bin"}
 
 
 def assert_mode(path: Path, mode: int) -> None:

@@ -77,6 +77,7 @@ def test_the_lock_is_by_hash_and_names_no_index(name: str) -> None:
     assert not re.search(r"https?://|index|find-links|file:", lock)
 
 
+@posix_shell
 def test_servers_get_all_packages_of_the_app_except_qt() -> None:
     def packages(lock: str) -> set[str]:
         return set(lock.replace("\\\n", "").splitlines())

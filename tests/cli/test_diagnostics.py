@@ -55,6 +55,13 @@ def test_missing_or_old_ssh_is_a_note(
     assert text in result.text
 
 
+def test_windows_gets_the_alternatives_to_ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.cli.diagnostics.IS_WINDOWS", True)
+    result = result_of(DiagnosticStep.SSH, tmp_path)
+    assert result.outcome is Outcome.NOTE
+    assert "ssh -N -L" in result.advice
+
+
 def test_settings_errors_have_line_numbers_but_no_content(tmp_path: Path) -> None:
     SettingsFile(tmp_path).path.write_text('[window]\ntheme = "hunter2"\nhunter2 = 1\n')
     result = result_of(DiagnosticStep.SETTINGS, tmp_path)

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.test_without_qt_or_display import WITHOUT_QT, run
+from tests.systems import posix_processes
 
 FAILING = """
 import sys
@@ -44,6 +45,7 @@ def test_unhandled_error_is_a_message_and_a_traceback_in_the_log_without_data(tm
     assert "hunter2" not in err + log.read_text()
 
 
+@posix_processes
 def test_crash_of_the_interpreter_is_in_the_log(tmp_path: Path) -> None:
     killed = subprocess.run([sys.executable, "-c", KILLED], env={"HOME": str(tmp_path)}, capture_output=True)
     assert killed.returncode < 0

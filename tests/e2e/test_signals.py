@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.conftest import DEADLINE_S
+from tests.systems import posix_processes
 
 STUCK = """
 import asyncio, sys, threading
@@ -68,6 +69,7 @@ asyncio.run(main())
 """
 
 
+@posix_processes
 def test_repeated_sigterm_lets_a_command_finish_its_files() -> None:
     ended = subprocess.run([sys.executable, "-c", TWICE], capture_output=True, text=True, timeout=DEADLINE_S)
     assert (ended.stdout, ended.stderr) == ("finished\n", "")

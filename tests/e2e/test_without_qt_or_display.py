@@ -8,6 +8,7 @@ import pytest
 
 from tests.e2e.conftest import given_time
 from tests.programs import needs_qt
+from tests.systems import bare_environment
 
 WITHOUT_QT = """
 import sys
@@ -21,11 +22,11 @@ sys.exit(main(sys.argv[1:]))
 def run(program: list[str], environment: dict[str, str], folder: Path, for_s: float = 180) -> tuple[int, str, str]:
     done = subprocess.run(
         [sys.executable, *program],
-        env={"HOME": str(folder), "PATH": "/usr/bin:/bin"} | environment,
+        env=bare_environment(folder) | environment,
         cwd=folder,
         stdin=subprocess.DEVNULL,
         capture_output=True,
-        text=True,
+        encoding="utf-8",
         timeout=for_s,
     )
     assert "Traceback" not in done.stderr, done.stderr

@@ -20,7 +20,12 @@ _PYTHON_VERSION: Final = "3.11"
 _ICU_VERSION: Final = 78
 _PROGRAMS: Final = ("wine", "objdump", "ld", "xvfb-run", "xauth", "micromamba", "uv")
 _FOUR_USES: Final = "tests/qt/app/test_four_uses.py"
+_ON_SCREEN: Final = (
+    *("xvfb-run", "--auto-servernum", "--server-args=-screen 0 1920x1200x24"),
+    *("sh", "-c", '"$@"; code=$?; wineserver --wait; exit $code', "sh"),  # Wine's own programs still need the screen
+)
 _ENVIRONMENT: Final = {
+    "DISPLAY": "",
     "WINEPREFIX": str(_FOLDER / "prefix"),
     "WINEDEBUG": "-all",
     # No downloads, no menu entries, and no debugger that waits after a crash. numpy aborts with Wine's own C library.
@@ -46,7 +51,7 @@ def _install() -> None:
         _run("uv", "pip", "install", "--quiet", "--no-deps", "--python", sys.executable, *target, packages)
     if not (ready := _FOLDER / "ready").exists():
         _add_system_libraries()
-        _run("xvfb-run", "--auto-servernum", "sh", "-c", "wine winecfg -v win10 && wineserver --wait")
+        _run(*_ON_SCREEN, "wine", "winecfg", "-v", "win10")
         ready.touch()
 
 
@@ -68,8 +73,8 @@ def _add_system_libraries() -> None:
 
 def _pytest(qt_platform: str, *arguments: str) -> int:
     """Return the exit code of pytest. It gets pipes, because Python does not start with a file of Linux as a stream."""
-    command = ["xvfb-run", "--auto-servernum", "--server-args=-screen 0 1920x1200x24"]
-    command += ["wine", str(_PYTHON / "python.exe"), "-m", "pytest", *arguments]
+    command = ["wine", str(_PYTHON / "python.exe"), "-m", "pytest", *arguments]
+    command = command if qt_platform == "offscreen" else [*_ON_SCREEN, *command]
     environment = os.environ | {"WINEQT_QPA_PLATFORM": qt_platform}
     with subprocess.Popen(command, cwd=_ROOT, env=environment, stdin=PIPE, stdout=PIPE, stderr=STDOUT) as run:
         assert run.stdout is not None

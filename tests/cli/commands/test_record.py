@@ -23,6 +23,7 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system import atomic_file
 from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
+from tests.systems import removes_open_file
 
 
 async def run(cluster: LiveCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool) -> int:
@@ -229,6 +230,7 @@ async def test_previous_file_is_restored_if_the_new_one_was_deleted(tmp_path: Pa
     assert path.read_text("utf-8") == "old"
 
 
+@removes_open_file
 async def test_deleted_folder_is_an_error(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "in" / "a.helios"
     path.parent.mkdir()

@@ -3,6 +3,7 @@
 import asyncio
 import html
 import logging
+import re
 import shlex
 import sys
 import tempfile
@@ -28,6 +29,7 @@ from helios_desktop.core.config.settings import AlertSettings
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.timestamps import NS, parse_timestamp
 from helios_desktop.core.sources.check_results import Outcome
+from tests.systems import NO_SUCH_FILE, posix_files
 
 KEY = "SECRET-KEY"
 SINCE_NS = parse_timestamp("2026-12-23T21:20:00Z") or 0
@@ -194,11 +196,16 @@ async def test_command_that_hangs_is_stopped(monkeypatch: pytest.MonkeyPatch) ->
 
 @pytest.mark.parametrize(
     ("command", "reason"),
-    [("no-such-program", "No such file"), ("page 'raft", "quote"), ("page \0", "invalid characters"), ("/", "denied")],
+    [
+        ("no-such-program", NO_SUCH_FILE),
+        ("page 'raft", "quote"),
+        ("page \0", "invalid characters"),
+        pytest.param("/", "denied", marks=posix_files),
+    ],
 )
 async def test_command_that_cannot_run_fails_with_the_reason(command: str, reason: str) -> None:
     result = await result_of_test(AlertSettings(command=command))
-    assert (result.outcome, reason in result.text) == (Outcome.FAILED, True)
+    assert (result.outcome, bool(re.search(reason, result.text))) == (Outcome.FAILED, True)
 
 
 def test_command_that_exits_before_it_gets_its_input_succeeds_with_uvloop(monkeypatch: pytest.MonkeyPatch) -> None:

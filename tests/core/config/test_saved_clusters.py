@@ -1,7 +1,6 @@
 """The file of the saved clusters: edited by people and by the program, and with mistakes."""
 
 import os
-import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -18,7 +17,7 @@ from helios_desktop.core.config.saved_clusters import (
     table_of,
 )
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
-from tests.systems import posix_files
+from tests.systems import assert_mode, posix_files
 
 BY_HAND = """\
 # The ones on call need these.
@@ -102,8 +101,7 @@ def test_a_new_file_is_readable_only_by_its_owner(tmp_path: Path) -> None:
     saved_clusters.save(saved_cluster)
     assert saved_cluster.id == "prod-eu-e"
     assert saved_clusters.list() == (saved_cluster,)
-    if sys.platform != "win32":
-        assert saved_clusters.path.stat().st_mode & 0o777 == 0o600
+    assert_mode(saved_clusters.path, 0o600)
     assert files_in(saved_clusters.path.parent) == ["profiles.toml"]
 
 

@@ -33,6 +33,7 @@ from tests.core.journal.recording import (
     until,
 )
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
+from tests.systems import removes_open_file
 
 ROOM: Final = 40 * (2 * ITEM_BYTES + 200)
 
@@ -182,6 +183,7 @@ async def test_gap_at_the_end_is_recorded(tmp_path: Path) -> None:
         assert (gap.lost, gap.until_ns) == (recorder.lost, live.stream.now_ns)
 
 
+@removes_open_file
 async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path) -> None:
     path = tmp_path / "journals" / "a.journal"
     async with recording(Recorder(path, a_run())) as live:
@@ -326,6 +328,7 @@ async def test_status_names_a_read_only_disk(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("is_folder", [False, True], ids=["file", "folder"])
+@removes_open_file
 async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path, is_folder: bool) -> None:
     path = tmp_path / "journals" / "a.journal"
     async with recording(Recorder(path, a_run())) as live:
@@ -347,6 +350,7 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path
         assert reader.checkpoint(11) is not None
 
 
+@removes_open_file
 async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: Path) -> None:
     path, other = tmp_path / "a.journal", tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:
@@ -364,6 +368,7 @@ async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: 
         assert len(reader.runs()) == 2
 
 
+@removes_open_file
 async def test_replaced_journal_from_a_clock_ahead_is_refused(tmp_path: Path) -> None:
     path, other = tmp_path / "a.journal", tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:

@@ -12,7 +12,7 @@ from helios_desktop.core.journal.writer_thread import Opening
 from helios_desktop.core.system.files import WriterLock
 from tests.core.journal.recording import a_run, read, recording, until
 from tests.core.journal.test_recorder_kill import victims
-from tests.systems import posix_processes
+from tests.systems import posix_processes, removes_open_file
 
 
 async def test_journal_is_locked_until_its_recorder_is_closed(tmp_path: Path) -> None:
@@ -61,6 +61,7 @@ async def test_recorder_can_be_closed_after_open_was_cancelled(tmp_path: Path) -
     assert WriterLock(recorder.path).acquire()
 
 
+@removes_open_file
 def test_lock_is_acquired_again_if_its_file_was_deleted(tmp_path: Path) -> None:
     path = tmp_path / "a.journal"
     first, second = WriterLock(path), WriterLock(path)

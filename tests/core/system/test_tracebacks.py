@@ -1,5 +1,6 @@
 """Tracebacks in the log have no data, and are short."""
 
+import errno
 from collections.abc import Callable
 from pathlib import Path
 
@@ -19,7 +20,7 @@ def raised(fail: Callable[[], object]) -> BaseException:
 def deep(password: str) -> None:
     token = {password: SECRET}
     try:
-        raise ConnectionRefusedError(111, f"https://ada:{SECRET}@prod", SECRET)
+        raise ConnectionRefusedError(errno.ECONNREFUSED, f"https://ada:{SECRET}@prod", SECRET)
     except OSError as error:
         raise KeyError(f"{token}") from error
 
@@ -29,7 +30,7 @@ def test_traceback_has_error_types_and_lines_but_no_data() -> None:
     assert SECRET not in text
     assert "prod" not in text
     assert text.startswith("KeyError\n")
-    assert "caused by: ConnectionRefusedError ECONNREFUSED\n" in text
+    assert "caused by: ConnectionRefusedError ECONNREFUSED\n" in text.replace("WSA", "")  # the prefix of Windows
     assert "test_tracebacks.py:" in text
     assert " deep\n" in text
 

@@ -37,7 +37,7 @@ from helios_gateway.accounts.accounts import (
     password_error,
     username_error,
 )
-from tests.systems import posix_files
+from tests.systems import posix_files, removes_open_file
 
 CHEAP = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
 SECRET = "correct horse"
@@ -333,6 +333,7 @@ def test_missing_account_file_is_an_error_and_not_created(database: AccountDatab
     assert not database.path.exists()
 
 
+@removes_open_file
 async def test_deleted_account_file_blocks_logins_and_is_logged_once(
     database: AccountDatabase, file: AccountFile, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -386,6 +387,7 @@ def test_duplicate_or_unknown_account_is_an_error(database: AccountDatabase) -> 
     assert "argon2" not in repr(database.list_accounts())
 
 
+@removes_open_file
 async def test_first_account_disables_the_demo_accounts_permanently(
     database: AccountDatabase, file: AccountFile
 ) -> None:

@@ -18,6 +18,7 @@ from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.accounts.auth import TokenLifetimes
 from helios_gateway.admission.limits import Limits
 from tests.gateway.served import Serve, Served
+from tests.systems import removes_open_file
 
 SECRET = "correct horse"
 REVOKED = (4403, "token revoked")
@@ -242,6 +243,7 @@ async def test_hashing_a_password_does_not_block_the_gateway(
         await logging_in
 
 
+@removes_open_file
 async def test_unreadable_accounts_return_503(
     serve: Serve, file: AccountFile, command: Command, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -8,6 +8,7 @@ import pytest
 from helios_gateway.admission.metrics_token import MetricsTokenError, read_metrics_token
 from helios_gateway.config.schema import AccessSettings, Config
 from tests.gateway.test_service import Running, running
+from tests.systems import NO_SUCH_FILE, posix_files
 
 TOKEN, NEXT_TOKEN = "a" * 32, "b" * 32
 
@@ -49,7 +50,8 @@ def test_token_can_be_a_credential_of_systemd(tmp_path: Path, monkeypatch: pytes
 
 
 @pytest.mark.parametrize(
-    ("text", "mode", "advice"), [("SECRET", 0o600, "openssl rand"), (f"SECRET{TOKEN}", 0o644, "chmod o=")]
+    ("text", "mode", "advice"),
+    [("SECRET", 0o600, "openssl rand"), pytest.param(f"SECRET{TOKEN}", 0o644, "chmod o=", marks=posix_files)],
 )
 def test_short_or_public_token_is_refused(tmp_path: Path, text: str, mode: int, advice: str) -> None:
     with pytest.raises(MetricsTokenError, match=advice) as raised:
@@ -57,7 +59,7 @@ def test_short_or_public_token_is_refused(tmp_path: Path, text: str, mode: int, 
     assert "SECRET" not in str(raised.value)
 
 
-@pytest.mark.parametrize(("name", "reason"), [("missing", "No such file"), (".", "not a regular file")])
+@pytest.mark.parametrize(("name", "reason"), [("missing", NO_SUCH_FILE), (".", "not a regular file")])
 def test_token_that_cannot_be_read_is_an_error(tmp_path: Path, name: str, reason: str) -> None:
     with pytest.raises(MetricsTokenError, match=reason):
         read_metrics_token(str(tmp_path / name))

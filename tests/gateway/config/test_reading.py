@@ -24,6 +24,7 @@ from helios_gateway.config.reading import (
 )
 from helios_gateway.config.schema import Config, KeyPath
 from helios_gateway.service import check_files
+from tests.systems import posix_files
 
 KEYS = settings_of(Config)
 
@@ -35,7 +36,7 @@ def file(tmp_path: Path) -> Path:
 
 def refusal(file: Path, text: str, environment: dict[str, str] | None = None) -> str:
     """Return the error message for this text, without the path of the file."""
-    file.write_text(text)
+    file.write_text(text, "utf-8")
     with pytest.raises(ConfigError) as refused:
         check_config(read_config(file, environment or {}, {}))
     return str(refused.value).replace(str(file), "FILE")
@@ -50,14 +51,14 @@ def test_default_configuration_is_the_demo_on_loopback() -> None:
 
 
 def test_example_configuration_has_the_defaults_and_is_valid(file: Path) -> None:
-    file.write_text(example_config())
+    file.write_text(example_config(), "utf-8")
     result = read_config(file, {}, {})
     check_config(result)
     assert result.config == Config()
 
 
 def test_each_line_of_the_example_configuration_can_be_uncommented(file: Path) -> None:
-    file.write_text(re.sub(r"^# (\w+ = )", r"\1", example_config(), flags=re.MULTILINE))
+    file.write_text(re.sub(r"^# (\w+ = )", r"\1", example_config(), flags=re.MULTILINE), "utf-8")
     assert all(key.title and f"\n{path[1]} = " in file.read_text("utf-8") for path, key in KEYS.items())
     assert changed_keys(Config(), read_config(file, {}, {}).config) == [
         ("cluster", "status_period_s"),
@@ -113,7 +114,7 @@ def test_relative_paths_start_at_the_configuration_file(file: Path) -> None:
     file.write_text('[accounts]\nfile = "accounts.db"\n[tls]\ncertificate = "/etc/c.pem"\nkey = "keys/k.pem"\n')
     config = read_config(file, {}, {}).config
     assert config.accounts.file == str(file.parent / "accounts.db")
-    assert config.tls.certificate == "/etc/c.pem"
+    assert config.tls.certificate == str(Path(file.anchor, "etc/c.pem"))
     assert config.tls.key == str(file.parent / "keys/k.pem")
     assert read_config(None, {"HELIOS_GATEWAY_ACCOUNTS_FILE": "accounts.db"}, {}).config.accounts.file == "accounts.db"
 
@@ -238,6 +239,7 @@ def test_missing_certificate_is_reported_with_its_path(file: Path) -> None:
 
 
 @pytest.mark.parametrize("text", ["[accounts]\nfile = 'LONG'", "[tls]\ncertificate = 'LONG'\nkey = 'LONG'"])
+@posix_files
 def test_inaccessible_path_is_reported_when_it_is_read(file: Path, text: str) -> None:
     file.write_text(text.replace("LONG", "a" * 300))
     result = read_config(file, {}, {})

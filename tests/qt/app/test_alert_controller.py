@@ -125,7 +125,7 @@ async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) 
 
 
 async def test_alert_is_also_given_to_the_command(desk: Desk, live: Story, tmp_path: Path, until: Until) -> None:
-    code = "import pathlib, sys; pathlib.Path(sys.argv[1]).write_text(sys.stdin.read())"
+    code = "import pathlib, sys; pathlib.Path(sys.argv[1]).write_bytes(sys.stdin.buffer.read())"
     path = tmp_path / "alert.json"
     command = shlex.join([sys.executable, "-c", code, str(path)])
     desk.telling._settings.put(("alerts", "command"), command)

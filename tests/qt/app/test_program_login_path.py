@@ -34,7 +34,7 @@ class SavedClusterMonitor:
 
     def __init__(self, folder: Path, *, saved_id: str = "prod", login_path: str = "") -> None:
         self.saved_clusters = SavedClusters(folder)
-        self.saved_clusters.path.write_text(BY_HAND)
+        self.saved_clusters.path.write_text(BY_HAND, "utf-8")
         config = ClusterConfig(
             "Production",
             parse_addresses("https://a.example.com:8443 https://b.example.com:8443"),

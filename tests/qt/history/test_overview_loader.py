@@ -7,11 +7,13 @@ from PySide6.QtCore import QObject
 
 from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
 from tests.qt.recordings import Until, begin, go_on
+from tests.systems import removes_open_file
 
 BEFORE_S, AFTER_S = 40, 10
 
 
 @pytest.mark.usefixtures("qapp")
+@removes_open_file
 async def test_replaced_file_is_opened_again(tmp_path: Path, until: Until) -> None:
     path, parent = tmp_path / "a.journal", QObject()
     seen: list[OverviewResult] = []

@@ -3,7 +3,6 @@
 import asyncio
 import io
 import json
-import shlex
 from collections.abc import Iterator
 from contextlib import redirect_stdout
 from pathlib import Path
@@ -21,6 +20,7 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.portable import split_command
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
@@ -107,7 +107,7 @@ def test_copied_command_finds_the_same_events(panel: TimelinePanel, tmp_path: Pa
     panel._copier.json()
     chosen = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
     (command,) = copied(panel, "Copy as command")
-    program, *arguments = shlex.split(command)
+    program, *arguments = split_command(command)
     assert (program, *parse(arguments).params["names"]) == ("helios-desktop", str(tmp_path / "it's mine.journal"))
     with redirect_stdout(io.StringIO()) as out:
         assert asyncio.run(run([*arguments, "--json"])) == 0

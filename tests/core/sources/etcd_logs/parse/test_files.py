@@ -20,6 +20,7 @@ from helios_desktop.core.sources.etcd_logs.parse import files
 from helios_desktop.core.sources.etcd_logs.parse.files import read_files
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile
 from helios_desktop.core.sources.source import FilesError
+from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.core.sources.etcd_logs.written import LEADER, written
 from tests.systems import posix_files
 
@@ -168,7 +169,8 @@ def test_file_that_is_no_log_has_a_reason(data: bytes, reason: str, tmp_path: Pa
 
 
 def test_missing_path_device_and_empty_folder_are_errors(tmp_path: Path) -> None:
-    for path, reason in {tmp_path / "x": "Cannot read", Path("/dev/zero"): "device", tmp_path: "No etcd log"}.items():
+    device = Path(os.devnull if IS_WINDOWS else "/dev/zero")
+    for path, reason in {tmp_path / "x": "Cannot read", device: "device", tmp_path: "No etcd log"}.items():
         with pytest.raises(FilesError, match=reason):
             read(path)
 
