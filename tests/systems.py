@@ -13,6 +13,7 @@ posix_files: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such m
 posix_processes: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows lacks such signals, limits or terminals")
 posix_shell: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows has no sh, and no ssh://")
 removes_open_file: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot delete or rename an open file")
+variables_with_case: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows ignores the case of a variable's name")
 sets_time_zone: Final = pytest.mark.skipif(IS_WINDOWS, reason="Windows cannot change the time zone of a process")
 
 NO_SUCH_FILE: Final = "No such file|cannot find the|not found" if IS_WINDOWS else "No such file"

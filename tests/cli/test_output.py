@@ -17,7 +17,7 @@ from tests.core.export.story import frame
 
 def printed(line: str, encoding: str = "utf-8") -> str:
     written = io.BytesIO()
-    stream: Any = EscapingStream(io.TextIOWrapper(written, encoding))
+    stream: Any = EscapingStream(io.TextIOWrapper(written, encoding, newline="\n"))
     write_all(stream, [line])
     return written.getvalue().decode(encoding)
 

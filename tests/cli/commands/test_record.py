@@ -23,7 +23,7 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system import atomic_file
 from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
-from tests.systems import removes_open_file
+from tests.systems import posix_files
 
 
 async def run(cluster: LiveCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool) -> int:
@@ -119,7 +119,12 @@ async def test_existing_file_stays_if_connection_fails(tmp_path: Path, err: io.S
 
 
 @pytest.mark.parametrize(
-    ("place", "words"), [("absent/a.helios", "folder does not exist"), (".", "is a folder"), ("x" * 256, "too long")]
+    ("place", "words"),
+    [
+        ("absent/a.helios", "folder does not exist"),
+        (".", "is a folder"),
+        pytest.param("x" * 256, "too long", marks=posix_files),
+    ],
 )
 async def test_unwritable_path_is_an_error(tmp_path: Path, err: io.StringIO, place: str, words: str) -> None:
     cluster = cluster_of(phase(Phase.LIVE))
@@ -230,7 +235,6 @@ async def test_previous_file_is_restored_if_the_new_one_was_deleted(tmp_path: Pa
     assert path.read_text("utf-8") == "old"
 
 
-@removes_open_file
 async def test_deleted_folder_is_an_error(tmp_path: Path, err: io.StringIO) -> None:
     path = tmp_path / "in" / "a.helios"
     path.parent.mkdir()

@@ -1,6 +1,7 @@
 """Recorded observations are read back unchanged, and disk errors never affect the live monitor."""
 
 import asyncio
+import errno
 import shutil
 import sqlite3
 import threading
@@ -234,7 +235,7 @@ async def test_unwritten_observations_count_as_lost_when_closing(tmp_path: Path)
         (lambda: sqlite_error(sqlite3.SQLITE_IOERR_WRITE), "write error: the disk is failing, or a quota is exceeded"),
         (lambda: sqlite_error(sqlite3.SQLITE_CANTOPEN), "the file cannot be opened"),
         (lambda: OSError(28, "No space left on device"), "disk full"),
-        (lambda: OSError(122, "Disk quota exceeded"), "disk full"),
+        (lambda: OSError(errno.EDQUOT, "Disk quota exceeded"), "disk full"),
         (lambda: PermissionError(13, "Permission denied"), "permission denied"),
         (lambda: LowDiskSpaceError("less than 3 GB free"), "less than 3 GB free"),
         (AlreadyRecordingError, "another process is recording this cluster"),

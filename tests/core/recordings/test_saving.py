@@ -337,6 +337,6 @@ def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> N
     content[(root - 1) * 4_096 : root * 4_096] = bytes(4_096)
     (tmp_path / "damaged.helios").write_bytes(content)
     for sources in (["whole.helios", "damaged.helios"], ["damaged.helios", "whole.helios"]):
-        with pytest.raises(RecordingError, match=r"/damaged\.helios is damaged"):
+        with pytest.raises(RecordingError, match=r"[/\\]damaged\.helios is damaged"):
             concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", CREATOR)
     assert not (tmp_path / "both.helios").exists()

@@ -421,6 +421,7 @@ async def test_damaged_account_file_does_not_enable_the_demo_accounts(
     assert await accounts.verify("admin", "admin123") is LoginFailure.BUSY
 
 
+@posix_files
 async def test_inaccessible_account_path_disables_the_demo_accounts(
     tmp_path: Path, passwords: Counting, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -168,7 +168,7 @@ def test_wrong_user_command_prints_one_line_and_exits_with_2(
         (["add", "eve"], [SECRET, SECRET + "r"], "the passwords do not match; nothing was changed"),
         (["add", "eve"], [SECRET], "no password entered; nothing was changed"),
         (["passwd", "ada"], [], "no password entered; nothing was changed"),
-        (["add", "eve", "--password-file", "/nowhere"], [], "cannot read the password file /nowhere: No such file"),
+        (["add", "eve", "--password-file", "nowhere"], [], "cannot read the password file nowhere: No such file"),
     ],
 )
 def test_failed_user_command_prints_one_line_and_exits_with_1(

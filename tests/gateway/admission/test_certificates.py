@@ -30,7 +30,7 @@ from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.simulation.engine.simulation import Simulation
 from helios_gateway.simulation.simulated_cluster import SimulatedCluster
 from tests.gateway.served import Until
-from tests.systems import posix_files
+from tests.systems import NO_SUCH_FILE, posix_files
 
 
 class Authority:
@@ -259,7 +259,7 @@ async def test_incomplete_certificate_renewal_is_logged_once(
 
 def test_temporarily_missing_certificate_does_not_fail(authority: Authority, certificates: Certificates) -> None:
     authority.key.unlink()
-    with pytest.raises(CertificateError, match=r"cannot read .*: No such file"):
+    with pytest.raises(CertificateError, match=f"cannot read .*: (The system |File )?({NO_SUCH_FILE})"):
         certificates.reload()
     authority.renew()
     certificates.reload()

@@ -287,7 +287,7 @@ def test_safe_configurations_can_be_served(read_: LoadedConfig, *, has_accounts:
     [
         (exposed("0.0.0.0"), False, r"refusing to serve on 0\.0\.0\.0: the demo passwords are public"),
         (exposed("0.0.0.0", certificate="c.pem"), False, "or use a loopback address"),
-        (exposed("0.0.0.0", behind_proxy=True), False, "user add NAME --role admin --accounts /var/accounts"),
+        (exposed("0.0.0.0", behind_proxy=True), False, r"user add NAME --role admin --accounts [/\\]var[/\\]accounts"),
         (exposed(behind_proxy=True), False, "refusing to serve behind a proxy: the demo passwords"),
         (exposed("192.0.2.1"), True, r"refusing to serve on 192\.0\.2\.1 without TLS: set certificate"),
         (exposed(""), True, "refusing to serve on every address without TLS"),

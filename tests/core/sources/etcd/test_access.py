@@ -11,6 +11,7 @@ from helios_desktop.core.sources.etcd import access
 from helios_desktop.core.sources.etcd.access import local_access
 from helios_desktop.core.sources.etcd_distributions import DISTRIBUTIONS, Distribution
 from helios_desktop.core.sources.source import LocalAccess
+from tests.systems import posix_files
 
 KOPS = "srv/kubernetes/kube-apiserver"
 KOPS_FILES = ("etcd-ca.crt", "etcd-client.crt", "etcd-client.key")
@@ -53,6 +54,7 @@ def install(folder: Path, *names: str, changed_s: int = 0) -> list[str]:
     return [str(folder / name) for name in names]
 
 
+@posix_files
 async def test_files_of_a_distribution_are_used_without_variables(machine: Path) -> None:
     assert await local_access({}, True) == LocalAccess("etcd://127.0.0.1:2379")
     files = install(machine / KOPS, *KOPS_FILES)
@@ -61,6 +63,7 @@ async def test_files_of_a_distribution_are_used_without_variables(machine: Path)
     assert (await local_access({"ETCDCTL_ENDPOINTS": "other:2379"}, True)).ca_file == ""
 
 
+@posix_files
 async def test_certificate_with_the_name_of_this_machine_is_preferred(machine: Path) -> None:
     names = [f"admin-node{number}{ending}.pem" for number in (2, 1) for ending in ("", "-key")]
     files = install(machine / "etc/ssl/etcd/ssl", "ca.pem", *names)
@@ -89,6 +92,7 @@ async def test_host_is_one_on_which_the_port_is_open(machine: Path, sockets: lis
     assert (await local_access({}, True)).addresses == f"etcd://{host}:2379"
 
 
+@posix_files
 async def test_key_that_only_root_can_read_needs_sudo(machine: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     key = install(machine / KOPS, *KOPS_FILES)[2]
     monkeypatch.setattr(os, "access", lambda path, _mode: path != key)  # the tests may run as root

@@ -21,7 +21,7 @@ from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.core.sources.proxy import proxied
-from tests.systems import posix_files
+from tests.systems import posix_files, variables_with_case
 from tests.trust import trusting
 
 INTERNAL = "gw.raft.internal"
@@ -66,6 +66,7 @@ async def test_proxy_from_the_environment_is_used(authority: trustme.CA, monkeyp
         assert proxy.asked == [f"CONNECT {INTERNAL}:{address.port} HTTP/1.1"] * 2
 
 
+@variables_with_case
 async def test_proxy_error_is_reported_without_the_password(
     authority: trustme.CA, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -5,6 +5,7 @@ import pytest
 from helios_desktop.core.sources.net.address import Address, Scheme
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
+from tests.systems import variables_with_case
 
 VARIABLES = ("http_proxy", "HTTP_PROXY", "https_proxy", "HTTPS_PROXY", "all_proxy", "ALL_PROXY")
 
@@ -27,6 +28,7 @@ def environment(monkeypatch: pytest.MonkeyPatch) -> None:
         ("etcd", "ssh", []),
     ],
 )
+@variables_with_case
 def test_order_of_the_variables(
     source: str, scheme: Scheme, expected: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -54,6 +56,7 @@ def test_order_of_the_variables(
         ("10.9.0.1", "0.1", "", []),
     ],
 )
+@variables_with_case
 def test_no_proxy(host: str, lower: str, upper: str, direct: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("no_proxy", lower)
     monkeypatch.setenv("NO_PROXY", upper)
