@@ -19,7 +19,8 @@ _PYTHON_VERSION: Final = "3.11"
 """For later versions the lock has Qt 6.12, which aborts in Wine 8."""
 _ICU_VERSION: Final = 78
 _PROGRAMS: Final = ("wine", "objdump", "ld", "xvfb-run", "xauth", "micromamba", "uv")
-_FOUR_USES: Final = "tests/qt/app/test_four_uses.py"
+_FOUR_USES: Final = ("tests/qt/app/test_four_uses.py", "-o", "qt_log_ignore=EnableNonClientDpiScaling")
+"""Qt warns for each window that Wine lacks this function."""
 _ON_SCREEN: Final = (
     *("xvfb-run", "--auto-servernum", "--server-args=-screen 0 1920x1200x24"),
     *("sh", "-c", '"$@"; code=$?; wineserver --wait; exit $code', "sh"),  # Wine's own programs still need the screen
@@ -98,7 +99,7 @@ def main(arguments: tuple[str, ...]) -> None:
     _install()
     # pytest keeps paths in the compiled files, so Linux must not get these.
     os.environ["PYTHONPYCACHEPREFIX"] = f"Z:{_FOLDER}/compiled"
-    four_uses = 0 if arguments else _pytest("windows", _FOUR_USES)
+    four_uses = 0 if arguments else _pytest("windows", *_FOUR_USES)
     sys.exit(_pytest("offscreen", *arguments) or four_uses)
 
 

@@ -1,8 +1,8 @@
 """Open files, slow links and mixed versions, each with what looks like it and is harmless."""
 
 import asyncio
-import resource
 import signal
+import sys
 from asyncio import StreamWriter, sleep
 from collections.abc import Iterable
 from typing import Final
@@ -11,6 +11,9 @@ from tests.tools.lab.cluster import Lab, Member, find_program
 from tests.tools.lab.declaration import Expected, fault
 from tests.tools.lab.network import PRIVATE, shell
 from tests.tools.lab.relay import Relay
+
+if sys.platform != "win32":  # the kept runs are judged there too
+    import resource
 
 _MAX_FILES: Final = 512
 _FIRST_ROUND_TRIP_S: Final = 36
