@@ -19,8 +19,8 @@ _PYTHON_VERSION: Final = "3.11"
 """For later versions the lock has Qt 6.12, which aborts in Wine 8."""
 _ICU_VERSION: Final = 78
 _PROGRAMS: Final = ("wine", "objdump", "ld", "xvfb-run", "xauth", "micromamba", "uv")
-_FOUR_USES: Final = ("tests/qt/app/test_four_uses.py", "-o", "qt_log_ignore=EnableNonClientDpiScaling")
-"""Qt warns for each window that Wine lacks this function."""
+_FOUR_USES: Final = ("tests/qt/app/test_four_uses.py", "-o", "qt_log_ignore=EnableNonClientDpiScaling|DpiAwareness")
+"""Qt warns that Wine cannot scale per monitor."""
 _ON_SCREEN: Final = (
     *("xvfb-run", "--auto-servernum", "--server-args=-screen 0 1920x1200x24"),
     *("sh", "-c", '"$@"; code=$?; wineserver --wait; exit $code', "sh"),  # Wine's own programs still need the screen
