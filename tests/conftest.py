@@ -21,7 +21,9 @@ sys.dont_write_bytecode = False
 
 if os.environ.setdefault("QT_QPA_PLATFORM", "offscreen") == "offscreen":
     # By default, the screen of this platform has 800 × 800 pixels, which is too small for the window.
-    os.environ["QT_QPA_PLATFORM"] = f"offscreen:configfile={Path(__file__).with_name('screen.json')}"
+    # Qt would split the value at the colon of a drive.
+    _drive, _screen = os.path.splitdrive(Path(__file__).with_name("screen.json"))
+    os.environ["QT_QPA_PLATFORM"] = f"offscreen:configfile={_screen}"
 
 _common = settings(deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("suite", _common, derandomize=True, max_examples=50)
@@ -42,6 +44,11 @@ def pytest_terminal_summary(terminalreporter: pytest.TerminalReporter) -> None:
     """Say in one line what was skipped because it is not installed."""
     if line := skipped_line(str(report.longrepr[2]) for report in terminalreporter.stats.get("skipped", ())):
         terminalreporter.write_line(line, yellow=True)
+
+
+def pytest_make_parametrize_id(val: object, argname: str) -> str | None:
+    """Shorten a long name. pytest puts it into a variable, which has at most 32 767 characters on Windows."""
+    return f"{argname} of length {len(val)}" if isinstance(val, str | bytes) and len(val) > 1_000 else None
 
 
 def pytest_collection() -> None:

@@ -11,6 +11,7 @@ from helios_desktop.core.config.saved_clusters import SavedClusters
 from helios_desktop.core.config.settings_file import SettingsFile
 from helios_desktop.core.sources.check_results import Outcome
 from tests.programs import needs_qt
+from tests.systems import posix_shell
 
 
 def result_of(step: DiagnosticStep, folder: Path) -> DiagnosticResult:
@@ -41,6 +42,7 @@ def test_missing_library_is_named_with_its_package(tmp_path: Path, monkeypatch: 
         ("", Outcome.NOTE, "not installed"),
     ],
 )
+@posix_shell
 def test_missing_or_old_ssh_is_a_note(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, version: str, outcome: Outcome, text: str
 ) -> None:
@@ -51,6 +53,13 @@ def test_missing_or_old_ssh_is_a_note(
     result = result_of(DiagnosticStep.SSH, tmp_path)
     assert result.outcome is outcome
     assert text in result.text
+
+
+def test_windows_gets_the_alternatives_to_ssh(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("helios_desktop.cli.diagnostics.IS_WINDOWS", True)
+    result = result_of(DiagnosticStep.SSH, tmp_path)
+    assert result.outcome is Outcome.NOTE
+    assert "ssh -N -L" in result.advice
 
 
 def test_settings_errors_have_line_numbers_but_no_content(tmp_path: Path) -> None:

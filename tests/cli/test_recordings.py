@@ -31,6 +31,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
+from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.cli.scripted import OutputStream
 from tests.core.export.story import NS, START_NS, frame, story, write_journal
 
@@ -173,10 +174,10 @@ async def test_info_check_finds_damage(
 
 async def test_commands_in_errors_quote_names_with_spaces(recorded: tuple[Path, list[Event]], tmp_path: Path) -> None:
     path = recorded[0].rename(tmp_path / "last night.helios")
-    with pytest.raises(CommandError, match=r"info '\S+/last night.helios'”"):
+    with pytest.raises(CommandError, match=r"info '\S+[/\\]last night.helios'”"):
         resolve_range(path, TimeRange(since=START_NS + 3600 * NS), None)
     path.write_bytes(path.read_bytes()[:5000])
-    with pytest.raises(CommandError, match=r"sqlite3 '\S+/last night.helios' .recover$"):
+    with pytest.raises(CommandError, match=r"sqlite3 '\S+[/\\]last night.helios' .recover$"):
         extent_of(path)
 
 
@@ -254,7 +255,10 @@ async def test_ctrl_c_interrupts_a_long_query(
     made = tmp_path / "made"
 
     def run_for_ever(reader: JournalReader) -> None:
-        os.kill(os.getpid(), signal.SIGINT)
+        if IS_WINDOWS:
+            signal.raise_signal(signal.SIGINT)  # `os.kill` would end the process
+        else:
+            os.kill(os.getpid(), signal.SIGINT)
         reader.connection.execute(
             "WITH RECURSIVE n (x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT sum(x / x) FROM n"
         )

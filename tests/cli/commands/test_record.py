@@ -23,6 +23,7 @@ from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.system import atomic_file
 from helios_desktop.core.system.files import WriterLock
 from tests.cli.scripted import STATUS, OutputStream, cluster_of, phase
+from tests.systems import posix_files
 
 
 async def run(cluster: LiveCluster, path: Path, err: io.StringIO, *, for_s: float | None = 0.3, **options: bool) -> int:
@@ -78,7 +79,7 @@ async def test_existing_file_is_replaced_only_with_force(tmp_path: Path, err: io
     path.write_text("old")
     with pytest.raises(CommandError, match="--force"):
         await run(cluster_of(phase(Phase.LIVE), STATUS), path, err)
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
     assert await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, overwrites=True) == ExitCode.SUCCESS
     assert names_in(tmp_path) == ["a.helios"]
     with JournalReader(path) as reader:
@@ -102,7 +103,7 @@ async def test_file_of_another_recording_process_is_not_replaced(
     before = names_in(tmp_path)
     with pytest.raises(CommandError, match="is being written by another process"):
         await run(cluster_of(phase(Phase.LIVE), STATUS), path, err, overwrites=True)
-    assert path.read_text() == "recorded by another"
+    assert path.read_text("utf-8") == "recorded by another"
     assert names_in(tmp_path) == sorted({"a.helios", *before})
     lock.release()
 
@@ -114,11 +115,16 @@ async def test_existing_file_stays_if_connection_fails(tmp_path: Path, err: io.S
         await run(cluster_of(phase(Phase.BACKOFF, Cause.REFUSED)), path, err, overwrites=True)
     assert caught.value.code == ExitCode.CANNOT_CONNECT
     assert names_in(tmp_path) == ["a.helios"]
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
 
 
 @pytest.mark.parametrize(
-    ("place", "words"), [("absent/a.helios", "folder does not exist"), (".", "is a folder"), ("x" * 256, "too long")]
+    ("place", "words"),
+    [
+        ("absent/a.helios", "folder does not exist"),
+        (".", "is a folder"),
+        pytest.param("x" * 256, "too long", marks=posix_files),
+    ],
 )
 async def test_unwritable_path_is_an_error(tmp_path: Path, err: io.StringIO, place: str, words: str) -> None:
     cluster = cluster_of(phase(Phase.LIVE))
@@ -217,7 +223,7 @@ async def test_damaged_new_file_keeps_the_previous_one_as_backup(tmp_path: Path,
     assert f"{path} is damaged" in str(error)
     (old,) = (tmp_path / name for name in names_in(tmp_path) if name.endswith(".old"))
     assert f"The previous file is now {old}." in str(error)
-    assert old.read_text() == "old"
+    assert old.read_text("utf-8") == "old"
 
 
 async def test_previous_file_is_restored_if_the_new_one_was_deleted(tmp_path: Path, err: io.StringIO) -> None:
@@ -226,7 +232,7 @@ async def test_previous_file_is_restored_if_the_new_one_was_deleted(tmp_path: Pa
     error = await failure_of(cluster_of(phase(Phase.LIVE), STATUS), path, err, path.unlink)
     assert str(path) in str(error)
     assert names_in(tmp_path) == ["a.helios"]
-    assert path.read_text() == "old"
+    assert path.read_text("utf-8") == "old"
 
 
 async def test_deleted_folder_is_an_error(tmp_path: Path, err: io.StringIO) -> None:

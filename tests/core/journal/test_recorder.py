@@ -1,6 +1,7 @@
 """Recorded observations are read back unchanged, and disk errors never affect the live monitor."""
 
 import asyncio
+import errno
 import shutil
 import sqlite3
 import threading
@@ -33,6 +34,7 @@ from tests.core.journal.recording import (
     until,
 )
 from tests.core.journal.stream import APART_NS, NS, START_NS, ObservationStream
+from tests.systems import removes_open_file
 
 pytestmark = pytest.mark.slow(keep_every=3)
 
@@ -184,6 +186,7 @@ async def test_gap_at_the_end_is_recorded(tmp_path: Path) -> None:
         assert (gap.lost, gap.until_ns) == (recorder.lost, live.stream.now_ns)
 
 
+@removes_open_file
 async def test_next_run_records_the_gap_of_a_killed_one(tmp_path: Path) -> None:
     path = tmp_path / "journals" / "a.journal"
     async with recording(Recorder(path, a_run())) as live:
@@ -234,7 +237,7 @@ async def test_unwritten_observations_count_as_lost_when_closing(tmp_path: Path)
         (lambda: sqlite_error(sqlite3.SQLITE_IOERR_WRITE), "write error: the disk is failing, or a quota is exceeded"),
         (lambda: sqlite_error(sqlite3.SQLITE_CANTOPEN), "the file cannot be opened"),
         (lambda: OSError(28, "No space left on device"), "disk full"),
-        (lambda: OSError(122, "Disk quota exceeded"), "disk full"),
+        (lambda: OSError(errno.EDQUOT, "Disk quota exceeded"), "disk full"),
         (lambda: PermissionError(13, "Permission denied"), "permission denied"),
         (lambda: LowDiskSpaceError("less than 3 GB free"), "less than 3 GB free"),
         (AlreadyRecordingError, "another process is recording this cluster"),
@@ -328,6 +331,7 @@ async def test_status_names_a_read_only_disk(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("is_folder", [False, True], ids=["file", "folder"])
+@removes_open_file
 async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path, is_folder: bool) -> None:
     path = tmp_path / "journals" / "a.journal"
     async with recording(Recorder(path, a_run())) as live:
@@ -349,6 +353,7 @@ async def test_deleted_journal_is_created_again_with_a_checkpoint(tmp_path: Path
         assert reader.checkpoint(11) is not None
 
 
+@removes_open_file
 async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: Path) -> None:
     path, other = tmp_path / "a.journal", tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:
@@ -366,6 +371,7 @@ async def test_recording_continues_in_a_journal_that_replaced_its_own(tmp_path: 
         assert len(reader.runs()) == 2
 
 
+@removes_open_file
 async def test_replaced_journal_from_a_clock_ahead_is_refused(tmp_path: Path) -> None:
     path, other = tmp_path / "a.journal", tmp_path / "b.journal"
     with closing(open_journal(other)) as connection:

@@ -260,7 +260,7 @@ def test_cancelled_save_keeps_the_existing_file(journal: Path, tmp_path: Path) -
         )
     assert begun
     assert [path.name for path in tmp_path.iterdir()] == ["all.helios"]
-    assert target.read_text() == "what was there"
+    assert target.read_text("utf-8") == "what was there"
 
 
 def test_full_disk_is_reported_and_leaves_no_file(
@@ -337,6 +337,6 @@ def test_joining_names_the_damaged_recording(journal: Path, tmp_path: Path) -> N
     content[(root - 1) * 4_096 : root * 4_096] = bytes(4_096)
     (tmp_path / "damaged.helios").write_bytes(content)
     for sources in (["whole.helios", "damaged.helios"], ["damaged.helios", "whole.helios"]):
-        with pytest.raises(RecordingError, match=r"/damaged\.helios is damaged"):
+        with pytest.raises(RecordingError, match=r"[/\\]damaged\.helios is damaged"):
             concatenate([tmp_path / name for name in sources], tmp_path / "both.helios", CREATOR)
     assert not (tmp_path / "both.helios").exists()

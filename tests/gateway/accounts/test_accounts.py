@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import logging
-import os
 import sqlite3
 import stat
 import threading
@@ -38,6 +37,7 @@ from helios_gateway.accounts.accounts import (
     password_error,
     username_error,
 )
+from tests.systems import posix_files, removes_open_file
 
 CHEAP = PasswordHasher(time_cost=1, memory_cost=8, parallelism=1)
 SECRET = "correct horse"
@@ -272,7 +272,7 @@ async def test_two_passwords_are_hashed_concurrently(
     assert len(passwords.threads) == 2
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows keeps the user's data folder private by itself")
+@posix_files
 def test_account_file_is_private(database: AccountDatabase, caplog: pytest.LogCaptureFixture) -> None:
     add(database)
     beside = list(database.path.parent.iterdir())
@@ -289,7 +289,7 @@ def test_account_file_is_private(database: AccountDatabase, caplog: pytest.LogCa
     assert "other users could read" in caplog.text
 
 
-@pytest.mark.skipif(os.name == "nt", reason="Windows has no such permissions")
+@posix_files
 def test_other_files_are_rejected_and_not_changed(tmp_path: Path) -> None:
     text, other = tmp_path / "text", tmp_path / "other.sqlite"
     text.write_text("not a database, though it is long enough to have been one" * 20)
@@ -333,6 +333,7 @@ def test_missing_account_file_is_an_error_and_not_created(database: AccountDatab
     assert not database.path.exists()
 
 
+@removes_open_file
 async def test_deleted_account_file_blocks_logins_and_is_logged_once(
     database: AccountDatabase, file: AccountFile, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -386,6 +387,7 @@ def test_duplicate_or_unknown_account_is_an_error(database: AccountDatabase) -> 
     assert "argon2" not in repr(database.list_accounts())
 
 
+@removes_open_file
 async def test_first_account_disables_the_demo_accounts_permanently(
     database: AccountDatabase, file: AccountFile
 ) -> None:
@@ -419,6 +421,7 @@ async def test_damaged_account_file_does_not_enable_the_demo_accounts(
     assert await accounts.verify("admin", "admin123") is LoginFailure.BUSY
 
 
+@posix_files
 async def test_inaccessible_account_path_disables_the_demo_accounts(
     tmp_path: Path, passwords: Counting, caplog: pytest.LogCaptureFixture
 ) -> None:
