@@ -40,6 +40,8 @@ analysis = Analysis(
         # So are the widgets that Textual adds to each screen, and the widths of characters.
         *collect_submodules("textual.widgets"),
         *collect_submodules("rich._unicode_data"),
+        # PyInstaller cannot see the imports of compiled modules.
+        *(collect_submodules("dbus_fast") if "dbus-fast" in DISTRIBUTIONS else ()),
     ],
     excludes=EXCLUDED,
     noarchive=False,

@@ -1,4 +1,5 @@
 # Removes the packages of the window from a lock, each with the lines of its hashes.
+/^dbus-fast==/,/[^\\]$/d
 /^pyqtgraph==/,/[^\\]$/d
 /^pyside6-essentials==/,/[^\\]$/d
 /^qasync==/,/[^\\]$/d

@@ -20,6 +20,7 @@ _PACKAGES: Final = {
     "dbus-daemon": ("dbus-daemon", "dbus-daemon", "dbus"),
     "desktop-file-validate": ("desktop-file-utils",) * 3,
     "ip": ("iproute2", "iproute", "iproute2"),
+    "mako": ("mako-notifier", "mako", "mako"),
     "ssh": ("openssh-client", "openssh-clients", "openssh"),
     "sshd": ("openssh-server", "openssh-server", "openssh"),
     "systemd-analyze": ("systemd",) * 3,

@@ -98,7 +98,7 @@ def _check_qt() -> Verdict:
             f"To install the system libraries: {install_command(libraries.values())}",
         )
     if problem := display_problem():
-        return _failed(problem, "Check that it is running, or unset DISPLAY to use the terminal.")
+        return _failed(problem, "Check that it is running, or unset DISPLAY and WAYLAND_DISPLAY to use the terminal.")
     return ok(f"Qt {qt_version}; its system libraries are installed.")
 
 

@@ -82,7 +82,7 @@ def test_servers_get_all_packages_of_the_app_except_qt() -> None:
     kept = packages(subprocess.check_output(["sed", "-f", lock.with_name("without-qt.sed"), lock], text=True))
     assert kept < packages(lock.read_text())
     removed = {line.partition("==")[0] for line in packages(lock.read_text()) - kept}
-    assert removed == {"pyqtgraph", "pyside6-essentials", "qasync", "shiboken6"}
+    assert removed == {"dbus-fast", "pyqtgraph", "pyside6-essentials", "qasync", "shiboken6"}
 
 
 def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

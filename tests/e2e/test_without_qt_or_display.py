@@ -12,7 +12,7 @@ from tests.programs import needs_qt
 WITHOUT_QT = """
 import sys
 
-sys.modules |= dict.fromkeys(["PySide6", "shiboken6", "qasync", "pyqtgraph"])
+sys.modules |= dict.fromkeys(["PySide6", "shiboken6", "qasync", "pyqtgraph", "dbus_fast"])
 from helios_desktop.cli.main import main
 sys.exit(main(sys.argv[1:]))
 """
@@ -112,13 +112,24 @@ def test_etcd_without_display_is_a_cluster_and_no_misspelled_command(tmp_path: P
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11")
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux uses X11 and Wayland")
 @needs_qt
-def test_unreachable_x_server_is_an_error_and_not_a_crash(tmp_path: Path) -> None:
-    code, _, err = run(["-c", WITH_LIBRARIES, ""], {"DISPLAY": ":32123"}, tmp_path)
+@pytest.mark.parametrize(
+    "displays",
+    [
+        {"DISPLAY": ":32123"},
+        {"WAYLAND_DISPLAY": ":32123"},
+        # Qt tries X11 after Wayland, so a stale WAYLAND_DISPLAY alone is no reason to give up.
+        {"WAYLAND_DISPLAY": "stale", "DISPLAY": ":32123"},
+        {"QT_QPA_PLATFORM": "wayland;xcb", "DISPLAY": ":32123"},
+    ],
+    ids="+".join,
+)
+def test_unreachable_display_is_an_error_and_not_a_crash(tmp_path: Path, displays: dict[str, str]) -> None:
+    code, _, err = run(["-c", WITH_LIBRARIES, ""], displays, tmp_path)
     assert (code, err.count("\n")) == (1, 1)
     assert "Cannot connect to the display :32123" in err
-    _, out, _ = run(["-c", WITH_LIBRARIES, "", "doctor"], {"DISPLAY": ":32123"}, tmp_path)
+    _, out, _ = run(["-c", WITH_LIBRARIES, "", "doctor"], displays, tmp_path)
     assert "Cannot connect to the display :32123" in out
 
 

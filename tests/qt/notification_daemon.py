@@ -2,14 +2,14 @@
 
 import asyncio
 import shutil
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 from jeepney.bus_messages import MatchRule, message_bus
 from jeepney.io.asyncio import DBusConnection, DBusRouter, Proxy, open_dbus_connection
-from jeepney.low_level import HeaderFields, MessageType
+from jeepney.low_level import HeaderFields, Message, MessageType
 from jeepney.wrappers import DBusAddress, new_method_return, new_signal
 
 from helios_desktop.qt.alerts.notification_service import LAUNCHER, NAME, PATH
@@ -24,12 +24,14 @@ class NotificationDaemon:
     """`shown` are the arguments of each `Notify`, with the number that was given to it; `closed` those taken back.
 
     badges: what was to stand at the program's icon
+    reply:  returns the replies to a call, given that call and its correct reply
     """
 
     def __init__(self, connection: DBusConnection, capabilities: list[str]) -> None:
         self.shown: list[tuple[int, tuple[Any, ...]]] = []
         self.closed: list[int] = []
         self.badges: list[tuple[Any, ...]] = []
+        self.reply: Callable[[Message, Message], list[Message]] = lambda _call, correct: [correct]
         self._connection = connection
         self._capabilities = capabilities
 
@@ -51,7 +53,8 @@ class NotificationDaemon:
                 case _:
                     self.closed.append(message.body[0])
                     answer = new_method_return(message)
-            await self._connection.send(answer)
+            for reply in self.reply(message, answer):
+                await self._connection.send(reply)
 
     async def emit_signal(self, member: str, signature: str, *body: Any) -> None:
         """Send a signal."""

@@ -6,8 +6,10 @@
 import ctypes
 import os
 import shutil
+import socket
 import sys
 from collections.abc import Iterable
+from pathlib import Path
 from typing import Final
 
 HOW_TO_GET_QT: Final = "To get it, run “make demo” or “pipx install .” in the project's folder."
@@ -39,6 +41,8 @@ _BY_PLATFORM: Final = {
     },
     "wayland": {"libwayland-cursor.so.0": ("libwayland-cursor0", "libwayland-cursor", "wayland")},
 }
+_DISPLAYS: Final = {"wayland": "WAYLAND_DISPLAY", "xcb": "DISPLAY"}
+"""The variable of each platform plugin, in the order in which Qt tries them."""
 
 
 def has_display() -> bool:
@@ -50,14 +54,32 @@ def has_display() -> bool:
 
 def qt_platform() -> str:
     """Return the platform plugin that Qt chooses on Linux with the current environment."""
-    default = "wayland" if os.environ.get("WAYLAND_DISPLAY") else "xcb" if os.environ.get("DISPLAY") else "offscreen"
-    return os.environ.get("QT_QPA_PLATFORM") or default
+    default = ";".join(platform for platform, variable in _DISPLAYS.items() if os.environ.get(variable))
+    first, *others = (os.environ.get("QT_QPA_PLATFORM") or default or "offscreen").split(";")
+    return others[0] if others and first.startswith("wayland") and _wayland_problem() else first
 
 
 def display_problem() -> str:
-    """Return a sentence if the window needs an X server that does not respond, otherwise "". It needs libxcb."""
-    if sys.platform != "linux" or not qt_platform().startswith("xcb"):
-        return ""
+    """Return a sentence if the window's X server or compositor does not respond, otherwise "". X11 needs libxcb."""
+    platform = qt_platform() if sys.platform == "linux" else ""
+    if platform.startswith("wayland"):
+        return _wayland_problem()
+    return _x11_problem() if platform.startswith("xcb") else ""
+
+
+def _wayland_problem() -> str:
+    # WAYLAND_SOCKET is a connection that the compositor has already opened.
+    if sys.platform == "linux" and "WAYLAND_SOCKET" not in os.environ:
+        name = os.environ.get("WAYLAND_DISPLAY", "wayland-0")
+        try:
+            with socket.socket(socket.AF_UNIX) as connection:
+                connection.connect(str(Path(os.environ.get("XDG_RUNTIME_DIR", "/"), name)))
+        except OSError:
+            return f"Cannot connect to the display {name}."
+    return ""
+
+
+def _x11_problem() -> str:
     xcb = ctypes.CDLL("libxcb.so.1")
     xcb.xcb_connect.restype = ctypes.c_void_p
     # The connection stays open: an X server without any client may reset, and refuses connections meanwhile.

@@ -114,7 +114,7 @@ class NotificationBackend(Protocol):
 class DesktopNotifications:
     """Shows the alerts of `alerting` after `begin`.
 
-    If `service` fails, `fallback` is called with the notification, and returns whether it could show it.
+    If `service` is None or fails, `fallback` is called with the notification. It returns False if it has no tray.
     """
 
     def __init__(
@@ -177,15 +177,15 @@ class DesktopNotifications:
             self.problem = str(error)
 
     async def _show(self, key: _Key, notice: Notice) -> None:
-        problem = "This system shows no notifications."
+        if self._service is None:
+            self.problem = "" if self._fallback(key, notice) else "Notifications need the tray icon on this system."
+            return
         try:
-            if self._service is not None:
-                await self._service.show(key, notice)
-                self.problem = ""
-                return
+            await self._service.show(key, notice)
+            self.problem = ""
         except NoServiceError as error:
-            problem = str(error)
-        self.problem = "" if self._fallback(key, notice) else problem
+            self.problem = str(error)
+            self._fallback(key, notice)
 
     async def _close_notification(self, service: NotificationBackend, key: _Key) -> None:
         with suppress(NoServiceError):

@@ -72,7 +72,7 @@ class Tray(QObject):
             self.icon.setToolTip(tip)
 
     def show_message(self, key: object, notice: Notice) -> bool:
-        """Show a notification at the tray icon. Return False if that is impossible."""
+        """Ask the system to show a notification at the tray icon. Return False if that is known to be impossible."""
         if not (self.icon.isVisible() and QSystemTrayIcon.supportsMessages()):
             return False
         self._key = key

@@ -12,7 +12,7 @@ from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
-from helios_desktop.qt.alerts.notifications import DesktopNotifications
+from helios_desktop.qt.alerts.notifications import DesktopNotifications, Notice
 from helios_desktop.qt.alerts.tray import Tray
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.live_settings import LiveSettings
@@ -37,7 +37,7 @@ class AlertController:
         self._service = _find_service(self._go_to)
         self.alerting = Alerting(program.fleet, settings, program.journals)
         self.tray = Tray(lambda: program.fleet.opened, self._count)
-        self.desktop = DesktopNotifications(self.alerting, self._service, self.tray.show_message, settings, self._tasks)
+        self.desktop = DesktopNotifications(self.alerting, self._service, self._fall_back, settings, self._tasks)
         self.alerting.changed.connect(self._show_alerts)
         self.tray.window_requested.connect(window.bring_to_front)
         self.tray.cluster_requested.connect(self._show_cluster)
@@ -77,6 +77,11 @@ class AlertController:
             self._app.setBadgeNumber(count)
         else:
             self._tasks.start(self._service.show_count(count))
+
+    def _fall_back(self, key: object, notice: Notice) -> bool:
+        # No system confirms a tray message, so the window asks for attention too. Its title counts the alerts.
+        self._app.alert(self._window)
+        return self.tray.show_message(key, notice)
 
     def _go_to(self, key: object) -> None:
         """Show the alert of a notification that was clicked."""

@@ -181,8 +181,12 @@ def _limits(settings: LiveSettings) -> RetentionLimits:
 
 
 async def _open_request(request: OpenRequest, program: Program, host: WindowHost) -> None:
-    """Open what another start asked for, and bring the window to the front."""
+    """Bring the window to the front, and open what another start asked for."""
     window = host.window
+    if request.activation_token:
+        # Qt takes the token from here. It can expire while a large file is opened, so it is used first.
+        os.environ["XDG_ACTIVATION_TOKEN"] = request.activation_token
+    window.bring_to_front()
     try:
         if request.files:
             window.say(await host.show_recording(*request.files, reanalyzes=request.reanalyzes))
@@ -209,7 +213,6 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
         window.say(why_no_demo(error))
     except (ResolveError, RecordingError) as error:
         window.say(str(error))
-    window.bring_to_front()
 
 
 async def _leave_empty(_question: Question) -> str:

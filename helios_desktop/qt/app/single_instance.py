@@ -36,6 +36,8 @@ class OpenRequest(Struct, frozen=True):
     logs: tuple[Path, ...] = ()
     since_ns: int | None = None
     reanalyzes: bool = False
+    activation_token: str = msgspec.field(default_factory=lambda: os.environ.get("XDG_ACTIVATION_TOKEN", ""))
+    """The launcher's permission to take the focus, without which Wayland raises no window."""
 
     @property
     def files(self) -> tuple[Path, ...]:

@@ -183,7 +183,7 @@ class Screen:
 class NotificationBench:
     """The user's desktop: its screen, its clock, and notifications on them."""
 
-    def __init__(self, world: World) -> None:
+    def __init__(self, world: World, *, has_service: bool = True) -> None:
         self.screen = Screen()
         self.by_tray: list[Notice] = []
         self.has_tray = True
@@ -191,7 +191,7 @@ class NotificationBench:
         self.tasks = Tasks(self.failures.append)
         self.notifying = DesktopNotifications(
             world.alerting,
-            self.screen,
+            self.screen if has_service else None,
             self._fall_back,
             world.settings,
             self.tasks,
@@ -244,7 +244,7 @@ async def test_resolved_notification_replaces_that_of_the_lost_leader(
     )
 
 
-async def test_notification_falls_back_to_the_tray_and_then_to_an_error_message(
+async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown(
     world: World, desk: NotificationBench, live: Story, until: Until
 ) -> None:
     desk.screen.problem = "No service."
@@ -252,11 +252,25 @@ async def test_notification_falls_back_to_the_tray_and_then_to_an_error_message(
     lose_leader(live)
     wait(5, live)
     await until(lambda: bool(desk.by_tray))
+    assert desk.notifying.problem == "No service."
+    desk.screen.problem = ""
+    recover(live)
+    await until(lambda: bool(desk.screen.shown))
+    assert (desk.notifying.problem, len(desk.by_tray)) == ("", 1)
+
+
+async def test_system_without_a_service_needs_the_tray(world: World, live: Story, until: Until) -> None:
+    desk = NotificationBench(world, has_service=False)
+    desk.notifying.begin()
+    world.open(live)
+    lose_leader(live)
+    wait(5, live)
+    await until(lambda: bool(desk.by_tray))
     assert desk.notifying.problem == ""
     desk.has_tray = False
     recover(live)
-    await until(lambda: len(desk.by_tray) == 2)
-    assert desk.notifying.problem == "No service."
+    await until(lambda: "need the tray icon" in desk.notifying.problem)
+    await desk.tasks.close()
 
 
 async def test_missing_service_is_detected_before_the_first_alert(world: World, until: Until) -> None:

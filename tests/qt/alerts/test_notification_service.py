@@ -13,7 +13,10 @@ from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
 from tests.programs import missing
 from tests.qt.recordings import Until
 
-pytest.importorskip("jeepney", reason="D-Bus is of Linux")
+pytest.importorskip("dbus_fast", reason="only Linux uses D-Bus")
+
+from dbus_fast import Variant
+from jeepney.wrappers import new_error, new_method_return
 
 from helios_desktop.qt.alerts.notification_service import NotificationService, notify_message
 from tests.qt.notification_daemon import DBUS_DAEMON, notification_daemon, session_bus
@@ -33,13 +36,13 @@ async def bus(qapp: QApplication, monkeypatch: pytest.MonkeyPatch, tmp_path: Pat
 
 def test_body_is_escaped_only_if_the_service_supports_markup() -> None:
     marked_up = notify_message("helios-desktop", ICON, LOST, 7, has_markup=True).body
-    assert marked_up[:5] == ("Helios", 7, ICON.as_uri(), LOST.title, "&lt;b&gt;node1&lt;/b&gt; &amp; others")
+    assert marked_up[:5] == ["Helios", 7, ICON.as_uri(), LOST.title, "&lt;b&gt;node1&lt;/b&gt; &amp; others"]
     assert marked_up[5] == ["default", "Open"]
-    assert marked_up[6]["urgency"] == ("y", 2)
-    assert marked_up[6]["sound-name"] == ("s", "dialog-error")
+    assert marked_up[6]["urgency"] == Variant("y", 2)
+    assert marked_up[6]["sound-name"] == Variant("s", "dialog-error")
     plain = notify_message("helios-desktop", ICON, Notice("a", "<b>"), 0, has_markup=False).body
     assert plain[4] == "<b>"
-    assert plain[6]["suppress-sound"] == ("b", True)
+    assert plain[6]["suppress-sound"] == Variant("b", True)
 
 
 @needs_bus
@@ -80,6 +83,52 @@ async def test_missing_notification_service_is_shown_and_a_later_one_is_found(bu
         await service.show("leader", LOST)
         assert daemon.shown[0][1][4] == LOST.body
     await service.close()
+
+
+@needs_bus
+@pytest.mark.parametrize("fault", ["error", "empty reply", "wrong type", "silence"])
+async def test_each_fault_of_the_service_is_reported_and_the_next_notification_is_shown(
+    bus: str, monkeypatch: pytest.MonkeyPatch, fault: str
+) -> None:
+    service = NotificationService("helios-desktop", ICON, lambda key: None)
+    async with notification_daemon(bus) as daemon:
+        await service.connect()
+        with monkeypatch.context() as patch:
+            replies = {
+                "error": lambda call, _correct: [new_error(call, "org.example.Failed")],
+                "empty reply": lambda call, _correct: [new_method_return(call)],
+                "wrong type": lambda call, _correct: [new_method_return(call, "u", (1,))],
+                "silence": lambda _call, _correct: [],
+            }
+            patch.setattr(daemon, "reply", replies[fault])
+            if fault == "silence":
+                patch.setattr("helios_desktop.qt.alerts.notification_service._TIMEOUT_S", 0.01)
+            with pytest.raises(NoServiceError):
+                await service.show("leader", LOST)
+        await service.show("leader", LOST)
+        assert len(daemon.shown) == 1
+        await service.close()
+
+
+@needs_bus
+@pytest.mark.parametrize("title", ["null \0", "surrogate \udc80"], ids=["null", "surrogate"])
+async def test_text_that_the_bus_rejects_is_reported(bus: str, title: str) -> None:
+    service = NotificationService("helios-desktop", ICON, lambda key: None)
+    async with notification_daemon(bus):
+        with pytest.raises(NoServiceError):
+            await service.show("leader", Notice(title, ""))
+
+
+@needs_bus
+async def test_lost_session_bus_is_reported(
+    qapp: QApplication, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    service = NotificationService("helios-desktop", ICON, lambda key: None)
+    async with session_bus(tmp_path) as address, notification_daemon(address):
+        monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", address)
+        await service.connect()
+    with pytest.raises(NoServiceError):
+        await service.show("leader", LOST)
 
 
 async def test_missing_session_bus_is_reported(

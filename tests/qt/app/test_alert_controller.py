@@ -109,6 +109,19 @@ async def test_settings_say_why_this_desktop_shows_no_notifications(desk: Desk) 
     assert "No notification service." in [label.text() for label in labels if label.isVisible()]
 
 
+@pytest.mark.parametrize("has_tray", [True, False])
+async def test_unconfirmed_notification_makes_the_window_ask_for_attention(
+    desk: Desk, live: Story, until: Until, monkeypatch: pytest.MonkeyPatch, has_tray: bool
+) -> None:
+    alerted: list[object] = []
+    monkeypatch.setattr(QApplication, "alert", alerted.append)
+    monkeypatch.setattr(desk.telling.tray, "show_message", lambda _key, _notice: has_tray)
+    desk.open(live)
+    lose_leader(live)
+    wait(5, live)
+    await until(lambda: alerted == [desk.host.window])
+
+
 @pytest.mark.slow
 async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) -> None:
     story = await journal(tmp_path / "demo.journal")

@@ -1,0 +1,131 @@
+"""The app under a real compositor without a screen (sway), and notifications with a real service (mako)."""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.e2e.conftest import Shell
+from tests.e2e.test_single_instance import PASSED_ON, is_connected, logs, wait_until
+from tests.programs import missing, needs_qt, skip_unless_ci
+
+pytest.importorskip("dbus_fast", reason="only Linux uses Wayland and D-Bus")
+
+from helios_desktop.qt.alerts.notification_service import NotificationService
+from helios_desktop.qt.alerts.notifications import NoServiceError, Notice
+from tests.qt.notification_daemon import session_bus
+
+pytestmark = [pytest.mark.real_server, needs_qt]
+
+NOBODY = 65534
+
+
+@contextmanager
+def started(*command: str | Path, **options: Any) -> Iterator[subprocess.Popen[bytes]]:
+    with subprocess.Popen(command, **options) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@pytest.fixture
+def runtime() -> Iterator[Path]:
+    """Start sway, and give the folder of its sockets. Its path is short, as that of a socket must be."""
+    if absent := [name for name in ("sway", "mako", "dbus-daemon") if not shutil.which(name)]:
+        skip_unless_ci(missing(*absent))
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        config = folder / "config"
+        config.write_text("xwayland disable\nswaybg_command -\nexec touch ready\n")
+        # sway refuses to run as root.
+        user = {"user": NOBODY, "group": NOBODY} if folder.stat().st_uid == 0 else {}
+        if user:
+            shutil.chown(folder, NOBODY)
+            shutil.chown(config, NOBODY)
+        environment = {
+            "PATH": os.environ["PATH"],
+            "XDG_RUNTIME_DIR": name,
+            "SWAYSOCK": str(folder / "sway"),
+            "WLR_BACKENDS": "headless",
+            "WLR_RENDERER": "pixman",
+        }
+        with started("sway", "--unsupported-gpu", "--config", config, env=environment, cwd=folder, **user) as sway:
+            wait_until(lambda: (folder / "ready").exists() or sway.poll() is not None)
+            assert sway.poll() is None
+            yield folder
+
+
+def swaymsg(runtime: Path, *arguments: str) -> Any:
+    return json.loads(subprocess.check_output(["swaymsg", "--socket", runtime / "sway", "--raw", *arguments]))
+
+
+def windows(node: dict[str, Any]) -> list[tuple[str, str]]:
+    """Return the app id and the title of each window in sway's tree."""
+    if "app_id" in node:
+        return [(node["app_id"], node["name"])]
+    return [window for child in node["nodes"] + node["floating_nodes"] for window in windows(child)]
+
+
+def test_demo_opens_uses_the_activation_token_of_a_second_start_and_closes(shell: Shell, runtime: Path) -> None:
+    shell.environment |= {
+        "WAYLAND_DISPLAY": str(runtime / "wayland-1"),
+        "DISPLAY": "",
+        "QT_QPA_PLATFORM": "",
+        "XDG_DATA_HOME": str(runtime),
+        "XDG_RUNTIME_DIR": str(runtime / "app"),
+        "DBUS_SESSION_BUS_ADDRESS": "unix:path=/nowhere",
+    }
+    (runtime / "app").mkdir(mode=0o700)
+    trace = shell.home / "trace"
+    environment = shell._environment() | {"WAYLAND_DEBUG": "client"}
+    with (
+        trace.open("wb") as errors,
+        started(sys.executable, "-m", "helios_desktop", "--demo", env=environment, stderr=errors) as app,
+    ):
+        wait_until(lambda: is_connected(shell) or app.poll() is not None)
+        assert app.poll() is None, trace.read_text("utf-8")
+        shown = [("helios-desktop", "Demo [DEMO] · Helios")]
+        wait_until(lambda: windows(swaymsg(runtime, "--type", "get_tree")) == shown)
+
+        shell.environment["XDG_ACTIVATION_TOKEN"] = "from-the-launcher"
+        assert PASSED_ON in shell.run().stderr
+        wait_until(lambda: b'.activate("from-the-launcher"' in trace.read_bytes())
+
+        swaymsg(runtime, "[app_id=helios-desktop] kill")
+        assert app.wait() == 0
+    assert not any("Traceback" in text for text in (trace.read_text("utf-8"), *logs(shell)))
+
+
+async def test_mako_accepts_the_first_notification_of_each_connection(
+    runtime: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It replies twice to `GetCapabilities`. Both replies often, but not always, arrive together."""
+    service = NotificationService("helios-desktop", runtime / "icon.svg", lambda key: None)
+    async with session_bus(runtime) as address:
+        monkeypatch.setenv("DBUS_SESSION_BUS_ADDRESS", address)
+        monkeypatch.setenv("WAYLAND_DISPLAY", str(runtime / "wayland-1"))
+        with started("mako", "--config", os.devnull) as mako:
+            while not await responds(service):
+                assert mako.poll() is None
+            for _connection in range(20):
+                await service.close()
+                await service.show("leader", Notice("prod-eu: Outage", "No leader."))
+                await service.withdraw("leader")
+            await service.close()
+
+
+async def responds(service: NotificationService) -> bool:
+    try:
+        await service.connect()
+    except NoServiceError:
+        return False
+    return True
