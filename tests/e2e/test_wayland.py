@@ -93,7 +93,7 @@ def test_demo_opens_uses_the_activation_token_of_a_second_start_and_closes(shell
     ):
         wait_until(lambda: is_connected(shell) or app.poll() is not None)
         assert app.poll() is None, trace.read_text("utf-8")
-        shown = [("helios-desktop", "Demo [DEMO] · Helios")]
+        shown = [("helios-desktop", "Simulated cluster [DEMO] · Helios")]
         wait_until(lambda: windows(swaymsg(runtime, "--type", "get_tree")) == shown)
 
         shell.environment["XDG_ACTIVATION_TOKEN"] = "from-the-launcher"

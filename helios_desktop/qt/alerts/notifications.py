@@ -114,13 +114,12 @@ class NotificationBackend(Protocol):
 class DesktopNotifications:
     """Shows the alerts of `alerting` after `begin`.
 
-    If `service` is None or fails, `fallback` is called with the notification. It returns False if it has no tray.
+    Without a working service, `fallback` is called with the notification. It returns False if it has no tray.
     """
 
     def __init__(
         self,
         alerting: Alerting,
-        service: NotificationBackend | None,
         fallback: Callable[[_Key, Notice], bool],
         settings: LiveSettings,
         tasks: Tasks,
@@ -128,14 +127,15 @@ class DesktopNotifications:
         self.problem = ""
         """Why notifications cannot be shown; "" if they can."""
         self._alerting = alerting
-        self._service = service
+        self._service: NotificationBackend | None = None
         self._fallback = fallback
         self._settings = settings
         self._tasks = tasks
         self._shown: dict[_Key, ClusterAlert] = {}
 
-    def begin(self) -> None:
+    def begin(self, service: NotificationBackend | None) -> None:
         """Show new alerts, and check now whether notifications work here."""
+        self._service = service
         self._alerting.notified.connect(self._notify)
         self._alerting.closed.connect(self._withdraw_all)
         self._tasks.start(self._connect())

@@ -34,10 +34,10 @@ class AlertController:
         self._settings = settings
         self._tasks = Tasks()
         self._shown_count = 0
-        self._service = _find_service(self._go_to)
+        self._service: NotificationService | None = None
         self.alerting = Alerting(program.fleet, settings, program.journals)
         self.tray = Tray(lambda: program.fleet.opened, self._count)
-        self.desktop = DesktopNotifications(self.alerting, self._service, self._fall_back, settings, self._tasks)
+        self.desktop = DesktopNotifications(self.alerting, self._fall_back, settings, self._tasks)
         self.alerting.changed.connect(self._show_alerts)
         self.tray.window_requested.connect(window.bring_to_front)
         self.tray.cluster_requested.connect(self._show_cluster)
@@ -48,9 +48,10 @@ class AlertController:
 
     def begin(self) -> None:
         """Allow notifications, and show the tray icon."""
+        self._service = _find_service(self._go_to)  # only now, so that its import does not delay the first paint
         self._settings.changed.connect(self._apply_settings)
         self._apply_settings()
-        self.desktop.begin()
+        self.desktop.begin(self._service)
         self.alerting.deliver(self._tasks)
 
     async def close(self) -> None:

@@ -183,7 +183,7 @@ class Screen:
 class NotificationBench:
     """The user's desktop: its screen, its clock, and notifications on them."""
 
-    def __init__(self, world: World, *, has_service: bool = True) -> None:
+    def __init__(self, world: World) -> None:
         self.screen = Screen()
         self.by_tray: list[Notice] = []
         self.has_tray = True
@@ -191,7 +191,6 @@ class NotificationBench:
         self.tasks = Tasks(self.failures.append)
         self.notifying = DesktopNotifications(
             world.alerting,
-            self.screen if has_service else None,
             self._fall_back,
             world.settings,
             self.tasks,
@@ -205,7 +204,7 @@ class NotificationBench:
 @pytest.fixture
 async def desk(world: World) -> AsyncIterator[NotificationBench]:
     made = NotificationBench(world)
-    made.notifying.begin()
+    made.notifying.begin(made.screen)
     yield made
     await made.tasks.close()
     await made.notifying.close()
@@ -260,8 +259,8 @@ async def test_notification_falls_back_to_the_tray_which_does_not_count_as_shown
 
 
 async def test_system_without_a_service_needs_the_tray(world: World, live: Story, until: Until) -> None:
-    desk = NotificationBench(world, has_service=False)
-    desk.notifying.begin()
+    desk = NotificationBench(world)
+    desk.notifying.begin(None)
     world.open(live)
     lose_leader(live)
     wait(5, live)
@@ -276,7 +275,7 @@ async def test_system_without_a_service_needs_the_tray(world: World, live: Story
 async def test_missing_service_is_detected_before_the_first_alert(world: World, until: Until) -> None:
     desk = NotificationBench(world)
     desk.screen.problem = "No service."
-    desk.notifying.begin()
+    desk.notifying.begin(desk.screen)
     await until(lambda: desk.notifying.problem == "No service.")
     await desk.tasks.close()
 
