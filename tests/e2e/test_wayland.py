@@ -14,7 +14,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.conftest import Shell
-from tests.e2e.test_single_instance import PASSED_ON, is_connected, logs, wait_until
+from tests.e2e.test_single_instance import is_connected, logs, wait_until
 from tests.programs import missing, needs_qt, skip_unless_ci
 
 pytest.importorskip("dbus_fast", reason="only Linux uses Wayland and D-Bus")
@@ -26,6 +26,12 @@ from tests.qt.notification_daemon import session_bus
 pytestmark = [pytest.mark.real_server, needs_qt]
 
 NOBODY = 65534
+SECOND_START = """
+from helios_desktop.__main__ import main
+from helios_desktop.qt.app import single_instance
+single_instance.RESPONSE_MS = -1  # no limit: on a busy machine, the first instance responds late
+raise SystemExit(main())
+"""
 
 
 @contextmanager
@@ -75,18 +81,25 @@ def windows(node: dict[str, Any]) -> list[tuple[str, str]]:
     return [window for child in node["nodes"] + node["floating_nodes"] for window in windows(child)]
 
 
-def test_demo_opens_uses_the_activation_token_of_a_second_start_and_closes(shell: Shell, runtime: Path) -> None:
-    shell.environment |= {
-        "WAYLAND_DISPLAY": str(runtime / "wayland-1"),
-        "DISPLAY": "",
-        "QT_QPA_PLATFORM": "",
-        "XDG_DATA_HOME": str(runtime),
-        "XDG_RUNTIME_DIR": str(runtime / "app"),
-        "DBUS_SESSION_BUS_ADDRESS": "unix:path=/nowhere",
-    }
-    (runtime / "app").mkdir(mode=0o700)
+@pytest.fixture
+def environment(shell: Shell, runtime: Path) -> Iterator[dict[str, str]]:
+    """Give the environment of a session with only Wayland. As root, the app would not trust sway's folder."""
+    with tempfile.TemporaryDirectory() as folder:
+        yield shell._environment() | {
+            "WAYLAND_DISPLAY": str(runtime / "wayland-1"),
+            "WAYLAND_DEBUG": "client",
+            "DISPLAY": "",
+            "QT_QPA_PLATFORM": "",
+            "XDG_DATA_HOME": folder,
+            "XDG_RUNTIME_DIR": folder,
+            "DBUS_SESSION_BUS_ADDRESS": "unix:path=/nowhere",
+        }
+
+
+def test_demo_opens_uses_the_activation_token_of_a_second_start_and_closes(
+    shell: Shell, runtime: Path, environment: dict[str, str]
+) -> None:
     trace = shell.home / "trace"
-    environment = shell._environment() | {"WAYLAND_DEBUG": "client"}
     with (
         trace.open("wb") as errors,
         started(sys.executable, "-m", "helios_desktop", "--demo", env=environment, stderr=errors) as app,
@@ -96,8 +109,8 @@ def test_demo_opens_uses_the_activation_token_of_a_second_start_and_closes(shell
         shown = [("helios-desktop", "Simulated cluster [DEMO] · Helios")]
         wait_until(lambda: windows(swaymsg(runtime, "--type", "get_tree")) == shown)
 
-        shell.environment["XDG_ACTIVATION_TOKEN"] = "from-the-launcher"
-        assert PASSED_ON in shell.run().stderr
+        environment["XDG_ACTIVATION_TOKEN"] = "from-the-launcher"
+        subprocess.run([sys.executable, "-c", SECOND_START], env=environment, check=True)
         wait_until(lambda: b'.activate("from-the-launcher"' in trace.read_bytes())
 
         swaymsg(runtime, "[app_id=helios-desktop] kill")
