@@ -114,13 +114,12 @@ class NotificationBackend(Protocol):
 class DesktopNotifications:
     """Shows the alerts of `alerting` after `begin`.
 
-    If `service` fails, `fallback` is called with the notification, and returns whether it could show it.
+    Without a working service, `fallback` is called with the notification. It returns False if it has no tray.
     """
 
     def __init__(
         self,
         alerting: Alerting,
-        service: NotificationBackend | None,
         fallback: Callable[[_Key, Notice], bool],
         settings: LiveSettings,
         tasks: Tasks,
@@ -128,14 +127,15 @@ class DesktopNotifications:
         self.problem = ""
         """Why notifications cannot be shown; "" if they can."""
         self._alerting = alerting
-        self._service = service
+        self._service: NotificationBackend | None = None
         self._fallback = fallback
         self._settings = settings
         self._tasks = tasks
         self._shown: dict[_Key, ClusterAlert] = {}
 
-    def begin(self) -> None:
+    def begin(self, service: NotificationBackend | None) -> None:
         """Show new alerts, and check now whether notifications work here."""
+        self._service = service
         self._alerting.notified.connect(self._notify)
         self._alerting.closed.connect(self._withdraw_all)
         self._tasks.start(self._connect())
@@ -177,15 +177,15 @@ class DesktopNotifications:
             self.problem = str(error)
 
     async def _show(self, key: _Key, notice: Notice) -> None:
-        problem = "This system shows no notifications."
+        if self._service is None:
+            self.problem = "" if self._fallback(key, notice) else "Notifications need the tray icon on this system."
+            return
         try:
-            if self._service is not None:
-                await self._service.show(key, notice)
-                self.problem = ""
-                return
+            await self._service.show(key, notice)
+            self.problem = ""
         except NoServiceError as error:
-            problem = str(error)
-        self.problem = "" if self._fallback(key, notice) else problem
+            self.problem = str(error)
+            self._fallback(key, notice)
 
     async def _close_notification(self, service: NotificationBackend, key: _Key) -> None:
         with suppress(NoServiceError):
