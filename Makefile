@@ -9,7 +9,7 @@ UV = build/uv/bin/uv
 export PYTHONDONTWRITEBYTECODE =
 
 help:
-	@sed -n 's/^\([a-z]*\):.*## \(.*\)/make \1\t\2/p' Makefile | expand -t 15
+	@awk -F ':.*## ' '/^[a-z]+:.*## / { printf "make %-10s%s\n", $$1, $$2 }' Makefile
 	@echo "The lab and the other tools: $(BIN)/python -m tests.tools --help"
 
 demo: ## open the app on a local demo cluster; without a display, in this terminal
@@ -30,11 +30,15 @@ check: lint ## run all that `make test` leaves out: lint, docs, slow tests, and 
 	-@packaging/get-servers.sh
 	$(BIN)/pytest --tier slow $(ARGS)
 
-lint: ## run ruff, mypy and import-linter
+# Code for Linux is unreachable on the other systems. Each has its own cache, or the runs would invalidate each other's.
+MYPY_PRODUCT = $(BIN)/mypy --no-warn-unreachable helios_desktop server resources
+lint: ## run ruff, import-linter, and mypy for Linux, macOS and Windows
 	@packaging/make-venv.sh check $(VENV)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	$(BIN)/mypy
+	$(BIN)/mypy --platform linux
+	$(MYPY_PRODUCT) --platform darwin --cache-dir .mypy_cache/darwin
+	$(MYPY_PRODUCT) --platform win32 --cache-dir .mypy_cache/win32
 	$(BIN)/lint-imports --no-cache
 
 coverage: ## run all tests, and write their branch coverage to build/coverage

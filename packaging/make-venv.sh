@@ -65,9 +65,9 @@ if [ ! -f "$part" ]; then
     # A dot every two seconds. A background job ignores Ctrl-C, so it watches this script.
     while sleep 2 >/dev/null 2>&1 && kill -0 $$ 2>/dev/null; do printf .; done &
     install_packages $compile --require-hashes --requirement "$part.new" && mv "$part.new" "$part"
-    kill $!
+    { kill $! && wait $!; } 2>/dev/null || true # the sh of macOS would report the job as terminated
     echo
-    [ -f "$part" ] || fail "The locked packages could not be installed: $(grep -m 1 '^ERROR' "$log" || tail -n 1 "$log") (details in $log)"
+    [ -f "$part" ] || fail "The locked packages could not be installed: $(sed '/^ERROR/q' "$log" | tail -n 1) (details in $log)"
 fi
 
 described=$(cksum <pyproject.toml)

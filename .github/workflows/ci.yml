@@ -22,3 +22,39 @@ jobs:
         with:
           persist-credentials: false
       - run: .ci/run
+
+  desktop:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 60
+    defaults:
+      run:
+        shell: bash
+    steps:
+      # The tests compare files byte by byte.
+      - run: git config --global core.autocrlf false
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.11"
+      - uses: astral-sh/setup-uv@v6
+      - name: Install as the README says, and start the demo
+        run: |
+          uv tool install .
+          "$(uv tool dir --bin)/helios-desktop" --demo --screenshot demo.png
+      - if: runner.os == 'macOS'
+        run: make test
+      - if: runner.os == 'Windows'
+        name: The same tests, without make
+        env:
+          QT_QPA_FONTDIR: resources/helios_resources/fonts
+        run: |
+          uv venv
+          uv pip install --require-hashes --requirement packaging/test.lock
+          uv pip install --no-deps --no-build-isolation --editable .
+          .venv/Scripts/pytest

@@ -106,6 +106,13 @@ async def first_paint(widget: QWidget, within_s: float = 1.0) -> None:
     watcher.deleteLater()
 
 
+def _process_events_until(app: QApplication, is_done: Callable[[], bool]) -> None:
+    """Keep processing events although Qt is quitting."""
+    while not is_done():
+        qInstallMessageHandler(lambda *_message: None)  # without a display, Qt would repeat its message at each step
+        app.eventDispatcher().processEvents(QEventLoop.ProcessEventsFlag.WaitForMoreEvents)
+
+
 class _Application:
     """The part of the application that qasync uses.
 
@@ -120,10 +127,7 @@ class _Application:
         """Process events until `exit`."""
         self._is_stopped = False
         code = self._app.exec()
-        if not self._is_stopped:
-            qInstallMessageHandler(lambda *_message: None)  # Qt would repeat its message at each step
-        while not self._is_stopped:
-            self.eventDispatcher().processEvents(QEventLoop.ProcessEventsFlag.WaitForMoreEvents)
+        _process_events_until(self._app, lambda: self._is_stopped)
         return code
 
     def exit(self) -> None:
@@ -217,6 +221,7 @@ async def _run(
     task = loop.create_task(main())
     signal_code: int | None = None
     is_stopped_by_qt = False
+    windows_closed = asyncio.Event()
 
     def end(number: signal.Signals) -> None:
         # `timeout` and closing terminals send their signal twice. If that cut the shutdown short, Qt would crash.
@@ -226,13 +231,19 @@ async def _run(
             stack.callback(start_exit_deadline(signal_code).cancel)
             task.cancel()
 
-    def end_without_display() -> None:
+    def end_with_qt() -> None:
         nonlocal is_stopped_by_qt
-        is_stopped_by_qt = task.cancel()
+        # A logout, or Quit in the Dock: macOS and Windows can end the process as soon as this function returns.
+        if windows_closed.is_set() and asyncio.current_task(loop) is None:
+            end(signal.SIGTERM)
+            _process_events_until(app, task.done)
+        else:
+            is_stopped_by_qt = task.cancel()
 
-    app.aboutToQuit.connect(end_without_display)
+    app.lastWindowClosed.connect(windows_closed.set)
+    app.aboutToQuit.connect(end_with_qt)
     with _report_slot_errors(loop), contextlib.ExitStack() as stack:
-        stack.callback(app.aboutToQuit.disconnect, end_without_display)
+        stack.callback(app.aboutToQuit.disconnect, end_with_qt)
         for number in exit_signals:
             # Windows has no signal handlers on the loop; there, Ctrl-C arrives through `asyncio.Runner`.
             with contextlib.suppress(NotImplementedError):

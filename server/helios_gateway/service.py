@@ -63,7 +63,7 @@ class SystemdNotifier:
         if not self._address:
             return
         message = "\n".join(f"{name}={value}" for name, value in states.items())
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM | socket.SOCK_CLOEXEC) as connection:
+        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
             connection.settimeout(_SEND_TIMEOUT_S)
             try:
                 connection.sendto(message.encode(), self._address)

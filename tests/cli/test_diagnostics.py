@@ -21,7 +21,7 @@ def test_missing_qt_has_a_next_step(tmp_path: Path, monkeypatch: pytest.MonkeyPa
     monkeypatch.setitem(sys.modules, "PySide6", None)
     result = result_of(DiagnosticStep.QT, tmp_path)
     assert result.outcome is Outcome.NOTE
-    assert "pipx install ." in result.advice
+    assert "uv tool install ." in result.advice
 
 
 @needs_qt

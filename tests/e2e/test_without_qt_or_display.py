@@ -45,7 +45,7 @@ def test_commands_work_without_qt(tmp_path: Path) -> None:
 def test_window_without_qt_says_how_to_get_it(tmp_path: Path) -> None:
     code, _, err = run(["-c", WITHOUT_QT], {"DISPLAY": ":99"}, tmp_path)
     assert code == 1
-    assert "pipx install ." in err
+    assert "uv tool install ." in err
 
 
 def test_cluster_without_qt_is_shown_in_the_terminal(tmp_path: Path) -> None:

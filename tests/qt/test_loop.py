@@ -81,6 +81,27 @@ def test_lost_display_lets_main_finish_its_cleanup() -> None:
     assert (ended.returncode, ended.stdout, ended.stderr) == (1, "left cleanly\n", "")
 
 
+def test_logout_is_accepted_only_after_the_cleanup() -> None:
+    ended = run_program("""
+        from PySide6.QtCore import QEvent
+        from PySide6.QtWidgets import QWidget
+
+        def log_out():
+            QApplication.sendEvent(QApplication.instance(), event := QEvent(QEvent.Type.Quit))
+            print("accepted:", event.isAccepted())
+
+        async def main():
+            window = QWidget()
+            window.show()
+            QTimer.singleShot(0, log_out)
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.to_thread(print, "left cleanly")
+    """)
+    assert (ended.returncode, ended.stdout) == (0, "left cleanly\naccepted: True\n"), ended.stderr
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("cause", ["os.kill(os.getpid(), signal.SIGTERM)", "QApplication.exit(1)"])
 def test_logout_does_not_interrupt_an_app_that_is_closing(tmp_path: Path, cause: str) -> None:

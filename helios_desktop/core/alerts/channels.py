@@ -212,6 +212,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
     from helios_desktop.core.sources.net.http import parse_retry_after  # noqa: PLC0415 - see above
     from helios_desktop.core.sources.net.network_errors import failure_of_request  # noqa: PLC0415 - see above
     from helios_desktop.core.sources.net.proxies import proxy_of, through  # noqa: PLC0415 - see above
+    from helios_desktop.core.sources.net.tls import SYSTEM_TLS  # noqa: PLC0415 - see above
 
     try:
         url = URL(webhook)
@@ -230,6 +231,7 @@ async def _post(webhook: str, record: Mapping[str, str | int | None]) -> str:
                 data=body,
                 headers={"Content-Type": "application/json", "User-Agent": "helios-desktop"},
                 proxy=proxy.url if proxy else None,
+                ssl=SYSTEM_TLS.context(),
                 allow_redirects=False,
             ) as response,
         ):

@@ -40,9 +40,13 @@ GC_THRESHOLD: Final = 20_000
 
 
 def tune() -> None:
-    """Adjust the interpreter to this program."""
+    """Adjust the interpreter to this program, and keep macOS from delaying its timers in the background (App Nap)."""
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     gc.set_threshold(GC_THRESHOLD, 10, 10)
+    if sys.platform == "darwin":
+        import appnope  # noqa: PLC0415 - installed only there
+
+        appnope.nope()
 
 
 # Windows has neither SIGHUP nor SIGQUIT.

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Iterable
 from typing import Final
 
-HOW_TO_GET_QT: Final = "To get it, run “make demo” or “pipx install .” in the project's folder."
+HOW_TO_GET_QT: Final = "To get it, run “uv tool install .” in the project's folder."
 _INSTALL: Final = {
     "apt-get": ("apt-get update", "apt-get install --yes --no-install-recommends"),
     "dnf": ("dnf install --assumeyes",),

@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QMainWindow
 
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.qt.commands.actions import Action, MenuSection
-from helios_desktop.qt.commands.commands import Commands, Menus
+from helios_desktop.qt.commands.commands import SEARCH_KEYS, Commands, Menus
 from helios_desktop.qt.commands.help_dialogs import DocsDialog, about_box
 from helios_desktop.qt.commands.palette import Palette
 from helios_desktop.qt.commands.palette_entries import PALETTE, Source, action_entries
@@ -48,7 +48,7 @@ class CommandController:
     def _own_actions(self) -> tuple[Action, ...]:
         tip = "Search all actions, nodes, saved clusters and bookmarks"
         return (
-            Action(PALETTE, "Find &anything…", self.palette.open, MenuSection.SEARCH, "Ctrl+K", tip=tip),
+            Action(PALETTE, "Find &anything…", self.palette.open, MenuSection.SEARCH, SEARCH_KEYS, tip=tip),
             Action("help.docs", "&Documentation", self._show_docs, MenuSection.HELP, "F1", synonyms="manual tutorial"),
             Action(
                 "shortcuts.show",

@@ -39,6 +39,13 @@ SUBMENUS: Final = {
     MenuSection.THEME: "&Theme",
     MenuSection.TIMES: "T&imes",
 }
+SEARCH_KEYS: Final = "Ctrl+K"
+_MENU_ROLES: Final = {
+    "help.about": QAction.MenuRole.AboutRole,
+    "settings.show": QAction.MenuRole.PreferencesRole,
+    "program.quit": QAction.MenuRole.QuitRole,
+}
+"""The actions that macOS moves to the application menu. By default, Qt would guess them from their titles."""
 
 
 class Commands(QObject):
@@ -94,6 +101,7 @@ class Commands(QObject):
     def _create(self, action: Action) -> QAction:
         qt_action = QAction(self)
         qt_action.setShortcuts(QKeySequence.listFromString(action.keys))
+        qt_action.setMenuRole(_MENU_ROLES.get(action.id, QAction.MenuRole.NoRole))
         qt_action.setCheckable(action.is_on is not None)
         qt_action.triggered.connect(partial(self._run, action))
         return qt_action

@@ -1,5 +1,6 @@
 """The actions of the window itself: pause, incidents, cluster health, full screen and quit."""
 
+import sys
 from collections.abc import Callable, Iterator
 from functools import partial
 
@@ -93,7 +94,7 @@ def window_actions(
         "&Full screen",
         partial(_toggle_full_screen, window),
         MenuSection.WINDOW,
-        "F11",
+        "Ctrl+Meta+F" if sys.platform == "darwin" else "F11",  # on macOS, F11 shows the desktop
         is_on=window.isFullScreen,
         synonyms="kiosk wall display tv",
     )

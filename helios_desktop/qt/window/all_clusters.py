@@ -22,6 +22,7 @@ from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.clusters.open_clusters import WORST_FIRST
+from helios_desktop.qt.commands.commands import SEARCH_KEYS, shown_keys
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
@@ -91,7 +92,7 @@ class AllClusters(QWidget):
         self._view = view
         self._host = host
         self.cluster = FlatButton("All clusters", opens=True)
-        self.search = FlatButton("Search", "search", "Ctrl K")
+        self.search = FlatButton("Search", "search", shown_keys(SEARCH_KEYS))
         self.cards: dict[OpenCluster, ClusterCard] = {}
         self.incidents: list[IncidentButton] = []
         self._listed: list[ClusterIncident] = []

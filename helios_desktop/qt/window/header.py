@@ -21,6 +21,7 @@ from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of, opened_recording
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
+from helios_desktop.qt.commands.commands import SEARCH_KEYS, shown_keys
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
 from helios_desktop.qt.style.measures import MARGIN, measures_for, scaled
 from helios_desktop.qt.style.style_sheet import BODY
@@ -82,7 +83,7 @@ class Header(QFrame):
         """Shows the connections; while the past is shown, the health of the live cluster."""
         self.range = FlatButton(opens=True)
         self.pause = FlatButton()
-        self.search = FlatButton("Search", "search", "Ctrl K")
+        self.search = FlatButton("Search", "search", shown_keys(SEARCH_KEYS))
         self.subscriptions = SubscriptionsButton(view)
         self.turn_on = FlatButton("Turn on")
         self.wait = FlatButton()
@@ -237,7 +238,7 @@ class Header(QFrame):
         self.subscriptions.refresh()
         # The edge of a filled button is in line with the text of the others.
         self._bar.setContentsMargins(0, 0, PADDING * (is_wide and not self.subscriptions.isHidden()), 0)
-        self.search.show_parts("Search" if is_wide else "", "search", "Ctrl K" if is_wide else "")
+        self.search.show_parts("Search" if is_wide else "", "search", shown_keys(SEARCH_KEYS) if is_wide else "")
 
     def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:
         view = self._view

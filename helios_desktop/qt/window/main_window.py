@@ -413,8 +413,7 @@ class MainWindow(QMainWindow):
         for dialog in self.findChildren(QDialog):
             dialog.close()
         self._closed.set()
-        event.ignore()
-        self.hide()
+        event.accept()  # a window that refuses to close cancels a logout
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Enter presses the button with the focus, and Escape goes back one step, if nothing else used the key."""

@@ -21,6 +21,7 @@ from helios_desktop.qt.clusters.saved_clusters import (
     read_recording,
     recent_recordings,
 )
+from helios_desktop.qt.commands.commands import SEARCH_KEYS, shown_keys
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for, scaled
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.boxes import hbox, vbox
@@ -74,7 +75,7 @@ class StartPage(QWidget):
         self._listed: tuple[object, ...] = ()
         self._demo_signs: set[str] = set()
         self.settings = FlatButton("Settings", "settings")
-        self.search = FlatButton("Search", "search", "Ctrl K")
+        self.search = FlatButton("Search", "search", shown_keys(SEARCH_KEYS))
         self.connect_all = FlatButton("Connect to all")
         self.heading = Heading()
         self.undo = FlatButton()

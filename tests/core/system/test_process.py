@@ -1,9 +1,12 @@
 """Signals that ask the program to exit, and the environment of child processes."""
 
 import signal
+import sys
+from unittest.mock import Mock
 
 import pytest
 
+from helios_desktop.core.system import process
 from helios_desktop.core.system.process import exit_signals, restore_library_path
 
 
@@ -23,3 +26,12 @@ def test_child_processes_do_not_get_the_libraries_of_the_package(original: str |
     environment = {"LD_LIBRARY_PATH": "/package/_internal"} | ({"LD_LIBRARY_PATH_ORIG": original} if original else {})
     restore_library_path(environment)
     assert environment.get("LD_LIBRARY_PATH") == original
+
+
+@pytest.mark.parametrize(("platform", "calls"), [("darwin", 1), ("linux", 0), ("win32", 0)])
+def test_app_nap_is_turned_off_on_macos(monkeypatch: pytest.MonkeyPatch, platform: str, calls: int) -> None:
+    monkeypatch.setitem(sys.modules, "appnope", appnope := Mock())
+    monkeypatch.setattr(process, "sys", Mock(platform=platform))
+    monkeypatch.setattr(process, "gc", Mock())
+    process.tune()
+    assert appnope.nope.call_count == calls

@@ -492,7 +492,7 @@ async def test_ctrl_slash_shows_the_shortcuts(window: MainWindow) -> None:
 
 async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow) -> None:
     waiter = asyncio.create_task(window.wait_closed())
-    window.close()
+    assert window.close(), "a refusal would cancel a logout"
     assert not window.isVisible()
     async with asyncio.timeout(60):
         await waiter
@@ -556,3 +556,9 @@ async def test_command_palette_finds_actions_by_synonyms(watching: MainWindow) -
             palette.field.setText(word)
             found = next(filter(None, (palette.model.entry(row) for row in range(palette.model.rowCount()))))
             assert found.title == title, word
+
+
+async def test_only_about_settings_and_quit_move_to_the_application_menu_of_macos(window: MainWindow) -> None:
+    roles = {window.commands.title(action): window.commands[action.id].menuRole().name for action in window.commands}
+    moved = {title: role for title, role in roles.items() if role != "NoRole"}
+    assert moved == {"About Helios Desktop": "AboutRole", "Settings…": "PreferencesRole", "Quit": "QuitRole"}

@@ -14,11 +14,10 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import Failure, detail_of
 from helios_desktop.core.sources.net.proxies import Proxy, through
 from helios_desktop.core.sources.net.tls import TrustError
+from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
 
 CONNECT_ERRORS: Final = (OSError, UnicodeError, TrustError)
 """What can go wrong while connecting. The errors of ssl and timeouts are OSErrors."""
-EXPIRED: Final = 10
-"""OpenSSL's code for a certificate that has expired."""
 NO_TLS: Final = Diagnosis.PORT_WITHOUT_TLS, "the port does not use TLS"
 _CLOSED: Final = "closed without a response"
 _PLAIN_TEXT_ERRORS: Final = frozenset({"WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE", "PACKET_LENGTH_TOO_LONG"})
@@ -113,7 +112,7 @@ def _tls_problem(error: BaseException) -> tuple[Diagnosis, str]:
     if not isinstance(error, ssl.SSLError):
         return Diagnosis.NONE, str(error).removesuffix(".")
     if isinstance(error, ssl.SSLCertVerificationError):
-        has_expired = error.verify_code == EXPIRED
+        has_expired = verify_failure(error) is VerifyFailure.EXPIRED
         diagnosis = Diagnosis.SERVER_CERTIFICATE_EXPIRED if has_expired else Diagnosis.SERVER_CERTIFICATE_UNTRUSTED
         return diagnosis, f"certificate not trusted: {error.verify_message}"
     if error.reason in _PLAIN_TEXT_ERRORS:

@@ -17,7 +17,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
 from helios_desktop.core.sources.net.proxies import Proxy, proxy_of
-from helios_desktop.core.sources.net.tls import Tls
+from helios_desktop.core.sources.net.tls import SYSTEM_TLS
 from helios_desktop.core.sources.net.x509 import X509, read_der
 
 HAPPY_EYEBALLS_DELAY_S: Final = 0.25
@@ -130,7 +130,7 @@ async def _open_tunnel(proxy: Proxy, address: Address, on_failure: ExitStack) ->
     receiver = Receiver()
     try:
         target = address.host_and_port.encode("ascii" if address.host.isascii() else "idna")
-        transport = await _connect(server, receiver, Tls().context() if server.is_encrypted else None, server.host)
+        transport = await _connect(server, receiver, SYSTEM_TLS.context() if server.is_encrypted else None, server.host)
     except CONNECT_ERRORS as error:
         raise CallError(proxy.failure(failure_of_error(error, server).detail)) from None
     on_failure.callback(transport.abort)

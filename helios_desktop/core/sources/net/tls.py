@@ -1,17 +1,20 @@
 """TLS for all sources: the trusted certificates, the client certificate, and their renewal without a restart."""
 
-import ctypes
+import errno
 import functools
 import logging
 import os
 import ssl
-import sys
+import threading
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Final
 
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.x509 import X509, read_pem
+from helios_desktop.core.system.certificates import system_context
 
 HTTP_1: Final = "http/1.1"
 HTTP_2: Final = "h2"
@@ -78,15 +81,19 @@ class Tls:
         """Return a new context from the files as they are now. Raises `TrustError`."""
         path = self.ca_file
         try:
-            context = ssl.create_default_context(cafile=rereadable(path) or None)
+            with _readable(path) as ca_file:
+                # macOS rejects some certificates even without verification, so that is left to OpenSSL, too.
+                context = ssl.create_default_context(cafile=ca_file) if path or self.skips_verify else system_context()
             if self.cert_file:
                 path = self.cert_file
-                context.load_cert_chain(rereadable(path), rereadable(self.key_file) or None, password=self._no_password)
+                with _readable(path) as cert_file, _readable(self.key_file or path) as key_file:
+                    context.load_cert_chain(cert_file, key_file, password=self._no_password)
         except TrustError:
             raise
-        except ssl.SSLError:
-            raise TrustError(self._invalid(path)) from None
         except OSError as error:
+            # OpenSSL tries to seek in a pipe, and that harmless error then hides the real one.
+            if isinstance(error, ssl.SSLError) or error.errno == errno.ESPIPE:
+                raise TrustError(self._invalid(path)) from None
             # OpenSSL does not say which of the two files it cannot read.
             path = self.key_file or path if path == self.cert_file and os.access(path, os.R_OK) else path
             reason = error.strerror or os.strerror(error.errno or 0)
@@ -113,23 +120,42 @@ class Tls:
         raise TrustError(f"The private key in {path} is encrypted. Use a key without a passphrase.")
 
 
-def rereadable(path: str) -> str:
-    """Return a path that can be read repeatedly, also if this is a pipe, as with `<(…)` in a shell. Raises OSError."""
-    return _copy_in_memory(path) if sys.platform == "linux" and path and Path(path).is_fifo() else path
+SYSTEM_TLS: Final = Tls()
+"""For servers that belong to no cluster, such as proxies and webhooks."""
+
+
+@contextmanager
+def _readable(path: str) -> Iterator[str]:
+    """Yield a path that can be read once, also if this is a pipe that was read before, as with `<(…)` in a shell.
+
+    The copy is another pipe, since a private key must not reach the disk. Raises OSError.
+    """
+    if not Path(path).is_fifo():
+        yield path
+        return
+    content, (reading, writing) = _pipe_content(path), os.pipe()
+
+    def fill() -> None:
+        with os.fdopen(writing, "wb") as pipe:
+            pipe.write(content)
+
+    threading.Thread(target=fill, daemon=True).start()  # a bundle of CAs is larger than a pipe's buffer
+    try:
+        yield f"/dev/fd/{reading}"
+    finally:
+        with os.fdopen(reading, "rb") as rest:
+            rest.read()
 
 
 @functools.cache
-def _copy_in_memory(path: str) -> str:
-    # The Python builds of conda-forge lack `os.memfd_create`. 1 is MFD_CLOEXEC.
-    copy = Path(f"/proc/self/fd/{ctypes.CDLL(None).memfd_create(b'pem', 1)}")
-    copy.write_bytes(Path(path).read_bytes())
-    return str(copy)
+def _pipe_content(path: str) -> bytes:
+    return Path(path).read_bytes()
 
 
 def _version(path: str) -> object:
     """Return a value that changes if the file is written or replaced, or a link to it is."""
     try:
-        status = Path(rereadable(path)).stat()
+        status = Path(path).stat()
     except (OSError, ValueError):
         return None
     return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
@@ -138,6 +164,7 @@ def _version(path: str) -> object:
 def client_certificate(tls: Tls) -> X509 | None:
     """Return the client certificate as it is in its file now; None if there is none."""
     try:
-        return read_pem(Path(rereadable(tls.cert_file)).read_bytes()) if tls.cert_file else None
+        with _readable(tls.cert_file) as path:
+            return read_pem(Path(path).read_bytes()) if path else None
     except OSError:
         return None

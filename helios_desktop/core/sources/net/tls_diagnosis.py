@@ -11,23 +11,14 @@ from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
-from helios_desktop.core.sources.net.network_errors import (
-    CONNECT_ERRORS,
-    EXPIRED,
-    NO_TLS,
-    failure_of_error,
-    ssl_error_in,
-)
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, NO_TLS, failure_of_error, ssl_error_in
 from helios_desktop.core.sources.net.streams import Receiver, certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, Tls, TrustError, client_certificate
+from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
 
 PROBE_TIMEOUT_S: Final = 1.5
 REJECTION_WITHIN_S: Final = 0.5
 """How long after the handshake a rejection can arrive, in addition to twice the time of the handshake."""
-_NOT_YET_VALID: Final = 9
-_UNKNOWN_ISSUER: Final = frozenset({2, 18, 19, 20, 21})
-_WRONG_NAME: Final = frozenset({62, 64})
-"""OpenSSL's codes for a certificate that it does not accept."""
 _HTTP_2_PREFACE: Final = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0"
 """The preface, with empty settings. It is not a request, but any HTTP server responds to it."""
 _TLS_ALERT: Final = b"\x15"
@@ -38,8 +29,8 @@ _ANY_SERVER: Final = Tls(skips_verify=True)
 async def diagnose(error: BaseException, address: Address, tls: Tls) -> Failure:
     """Return the failure for an error while connecting. This takes up to `PROBE_TIMEOUT_S`."""
     inner, problem = ssl_error_in(error), None
-    if isinstance(inner, ssl.SSLCertVerificationError):
-        problem = await _server_problem(inner.verify_code, address, tls)
+    if inner is not None and (reason := verify_failure(inner)):
+        problem = await _server_problem(reason, address, tls)
     elif _is_rejection(inner, tls):
         problem = _client_problem(tls)
     elif address.is_encrypted and _has_hung_up(error) and await _responds_in_plain_text(address):
@@ -128,8 +119,8 @@ def _client_problem(tls: Tls) -> tuple[Diagnosis, str]:
     return Diagnosis.CLIENT_CERTIFICATE_REJECTED, text
 
 
-async def _server_problem(code: int, address: Address, tls: Tls) -> tuple[Diagnosis, str] | None:
-    """Return what is wrong with the server's certificate; None if OpenSSL's message is all that is known."""
+async def _server_problem(reason: VerifyFailure, address: Address, tls: Tls) -> tuple[Diagnosis, str] | None:
+    """Return what is wrong with the server's certificate; None if the error's message is all that is known."""
     name, certificate = tls.name_of(address), None
     with suppress(CallError, *CONNECT_ERRORS):
         async with asyncio.timeout(PROBE_TIMEOUT_S):
@@ -139,23 +130,23 @@ async def _server_problem(code: int, address: Address, tls: Tls) -> tuple[Diagno
         transport.abort()
     if certificate is None:
         return None
-    if code in _UNKNOWN_ISSUER:
+    if reason is VerifyFailure.UNKNOWN_ISSUER:
         trusted = tls.ca_file or "the system's certificates"
         text = f"certificate not trusted: its issuer, {certificate.issuer}, is not in {trusted}"
         return Diagnosis.UNKNOWN_ISSUER, text
-    if code in _WRONG_NAME:
+    if reason is VerifyFailure.WRONG_NAME:
         hosts = ", ".join(certificate.hosts[:_MAX_HOSTS]) + (", …" if certificate.hosts[_MAX_HOSTS:] else "")
         text = f"certificate not trusted: it is not valid for {name}, but for {hosts or 'no host name'}"
         return Diagnosis.WRONG_SERVER_NAME, text
-    # With these codes, it can also be the certificate of a CA.
-    if code == EXPIRED and certificate.expires_s < time.time():
+    # A date is wrong, which can also be in the certificate of a CA.
+    if certificate.expires_s < time.time():
         text = f"the server's certificate has expired: it was valid until {_date(certificate.expires_s)}"
         return Diagnosis.SERVER_CERTIFICATE_EXPIRED, text
-    if code == EXPIRED:
-        return Diagnosis.CA_EXPIRED, f"the certificate of the CA has expired: {tls.ca_file or certificate.issuer}"
-    if code == _NOT_YET_VALID and certificate.valid_from_s > time.time():
+    if certificate.valid_from_s > time.time():
         text = f"the server's certificate is not valid before {_date(certificate.valid_from_s)}"
         return Diagnosis.SERVER_CERTIFICATE_NOT_YET_VALID, text
+    if reason is VerifyFailure.EXPIRED:
+        return Diagnosis.CA_EXPIRED, f"the certificate of the CA has expired: {tls.ca_file or certificate.issuer}"
     return None
 
 

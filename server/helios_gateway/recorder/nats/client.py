@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import ssl
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, Final, cast
 
@@ -13,6 +14,7 @@ from nats.js.errors import APIError
 
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.redaction import Redactor
+from helios_desktop.core.system.certificates import system_context
 from helios_gateway.recorder.nats.access import NatsAccess
 
 if TYPE_CHECKING:
@@ -35,6 +37,11 @@ class NatsClient(Client):
     def __init__(self, *, allows_plain_text: bool) -> None:
         super().__init__()
         self._allows_plain_text = allows_plain_text
+
+    @property
+    def ssl_context(self) -> ssl.SSLContext:
+        """The context for a server that uses TLS."""
+        return system_context()
 
     def _connect_command(self) -> bytes:
         """Return the login for the present connection, which can be to a server that another one has announced."""

@@ -2,6 +2,7 @@
 
 import os
 import sys
+import threading
 from pathlib import Path
 
 import pytest
@@ -10,7 +11,7 @@ from cryptography.hazmat.primitives import serialization
 
 from helios_desktop.core.config.cluster_config import check_tls_files
 from helios_desktop.core.sources.net.address import Address
-from helios_desktop.core.sources.net.tls import HTTP_2, Tls, TrustError
+from helios_desktop.core.sources.net.tls import HTTP_2, Tls, TrustError, client_certificate
 
 ENCRYPTED = Address("https", "raft.example.com", 8443)
 PLAIN = Address("http", "localhost", 8080)
@@ -76,14 +77,31 @@ def test_earlier_certificate_stays_in_use_until_both_files_are_renewed(tmp_path:
     assert tls.context() is not first
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="needs files in memory")
-def test_pipe_can_be_used_for_several_protocols() -> None:
-    reading, writing = os.pipe()
-    os.write(writing, trustme.CA().cert_pem.bytes())
-    os.close(writing)
-    with os.fdopen(reading, "rb"):
-        tls = Tls(f"/dev/fd/{reading}")
-        assert len(tls.context().get_ca_certs()) == len(tls.context(HTTP_2).get_ca_certs()) == 1
+def pipe_with(content: bytes, path: Path) -> str:
+    """Return the path of a pipe from which this content can be read once."""
+    if sys.platform == "win32":
+        pytest.skip("Windows has no pipes in its file system")
+    os.mkfifo(path)
+    threading.Thread(target=path.write_bytes, args=[content], daemon=True).start()
+    return str(path)
+
+
+def test_pipes_can_be_used_for_several_protocols(tmp_path: Path) -> None:
+    authority = trustme.CA()
+    bundle = b"# larger than the buffer of a pipe\n" * 10_000 + authority.cert_pem.bytes()
+    client = authority.issue_cert("client").private_key_and_cert_chain_pem.bytes()
+    tls = Tls(pipe_with(bundle, tmp_path / "ca"), pipe_with(client, tmp_path / "client"))
+    assert len(tls.context().get_ca_certs()) == len(tls.context(HTTP_2).get_ca_certs()) == 1
+    certificate = client_certificate(tls)
+    assert certificate is not None
+    assert certificate.hosts == ("client",)
+
+
+def test_wrong_key_in_a_pipe_is_reported(tmp_path: Path) -> None:
+    certificate = pipe_with(trustme.CA().cert_pem.bytes(), tmp_path / "certificate")
+    key = pipe_with(trustme.CA().private_key_pem.bytes(), tmp_path / "key")
+    with pytest.raises(TrustError, match="do not match"):
+        Tls("", certificate, key).context()
 
 
 def test_encrypted_key_is_refused_without_asking_at_the_terminal(tmp_path: Path) -> None:

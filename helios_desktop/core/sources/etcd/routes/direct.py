@@ -24,11 +24,12 @@ from helios_desktop.core.sources.net.address import (
 )
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure
-from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, EXPIRED, failure_of_error
+from helios_desktop.core.sources.net.network_errors import CONNECT_ERRORS, failure_of_error
 from helios_desktop.core.sources.net.proxies import proxy_of
 from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
+from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
 from helios_desktop.core.system.timeouts import patient_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
@@ -154,7 +155,7 @@ class DirectRoute:
             async with patient_timeout(_HANDSHAKE_TIMEOUT_S):
                 transport = await open_stream(address, asyncio.Protocol(), tls.context(HTTP_2), tls.name_of(address))
         except CONNECT_ERRORS as error:
-            if isinstance(error, ssl.SSLCertVerificationError) and error.verify_code == EXPIRED:
+            if verify_failure(error) is VerifyFailure.EXPIRED:
                 return 0
             raise CallError(failure_of_error(error, address)) from None
         certificate = certificate_of(transport)
