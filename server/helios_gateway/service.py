@@ -8,7 +8,7 @@ import socket
 import sys
 import time
 from collections.abc import Callable, Coroutine, Iterator, Mapping
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, Final
 
@@ -60,15 +60,11 @@ class SystemdNotifier:
 
     def send(self, **states: str | int) -> None:
         """Send one or more states, such as READY=1. Errors are ignored."""
-        if not self._address:
-            return
         message = "\n".join(f"{name}={value}" for name, value in states.items())
-        with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
-            connection.settimeout(_SEND_TIMEOUT_S)
-            try:
+        if sys.platform != "win32" and self._address:
+            with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
+                connection.settimeout(_SEND_TIMEOUT_S)
                 connection.sendto(message.encode(), self._address)
-            except OSError:
-                return
 
 
 def _watchdog_s(environment: Mapping[str, str]) -> float | None:
@@ -221,11 +217,9 @@ class GatewayService:
     @contextmanager
     def _signals(self) -> Iterator[None]:
         loop = asyncio.get_running_loop()
-        if sys.platform == "win32":
-            # Windows has no signal handlers. There, Ctrl-C raises KeyboardInterrupt.
-            yield
-            return
-        handlers = {signal.SIGINT: self.stop, signal.SIGTERM: self.stop, signal.SIGHUP: self.reload}
+        handlers: dict[int, Callable[[], object]] = {}
+        if sys.platform != "win32":  # its loop has no signal handlers, so Ctrl-C raises KeyboardInterrupt
+            handlers = {signal.SIGINT: self.stop, signal.SIGTERM: self.stop, signal.SIGHUP: self.reload}
         for number, handler in handlers.items():
             loop.add_signal_handler(number, handler)
         try:
