@@ -126,6 +126,7 @@ async def comparing(gateway: GatewayProcess) -> AsyncIterator[None]:
 async def attacked(errors: Path, **environment: str) -> AsyncIterator[GatewayProcess]:
     """Start a gateway for one attack, and measure the waits of another client."""
     with running(errors, **environment) as gateway:
+        assert gateway.token  # the first login imports PyJWT, whose memory is not the attack's doing
         async with comparing(gateway):
             yield gateway
 

@@ -47,6 +47,7 @@ from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.window.side_panel import SidePanel
 from helios_desktop.qt.window.start_page import StartPage
 from helios_desktop.qt.window.subscriptions import SubscriptionsPopover
+from helios_desktop.qt.window.warnings_table import WarningsTable
 from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.qt.connect.checks import add_results
 from tests.tools.gallery.stage import PROFILES, Stage, until
@@ -165,6 +166,11 @@ async def _logs(stage: Stage) -> QWidget:
     window.incidents.show_worst()
     await until(lambda: window.view.is_past_incident)
     return window
+
+
+async def _warnings(stage: Stage) -> QWidget:
+    await _logs(stage)
+    return stage.window.panels.warnings
 
 
 async def _log_files(stage: Stage) -> QWidget:
@@ -292,6 +298,7 @@ SHOWN: Final = (
     Panel(DIALOGS, "Connect, log files", ConnectDialog, _log_files, frozenset({"empty"})),
     Panel(DIALOGS, "Reading logs", ProgressDialog, _reading, frozenset({"empty"})),
     Panel(FRAME, "Logs", MainWindow, _logs, frozenset({"empty"})),
+    Panel(PANELS, "Warnings in logs", WarningsTable, _warnings, frozenset({"empty"})),
     Panel(DIALOGS, "New host key", QuestionDialog, _asked(_HOST_KEY), frozenset({"live"})),
     Panel(DIALOGS, "Password for sudo", QuestionDialog, _asked(_SUDO), frozenset({"live"})),
     Panel(DIALOGS, "Compare data", CompareDialog, _compare, frozenset({"live"})),
