@@ -14,6 +14,7 @@ WATCHED_ELSEWHERE: Final = {
     "helios_desktop/core/system/tasks.py: uninterrupted": "it waits for the task, and takes its result",
     "helios_desktop/cli/live_cluster.py: run": "`_on_monitor_done` passes its exception to the command",
     "helios_desktop/core/config/secrets.py: _call_in_thread": "the thread catches every exception",
+    "helios_desktop/core/sources/net/tls.py: _readable": "a failure closes the pipe, whose reader then fails",
     "helios_desktop/core/journal/recorder.py: open": "its failure is logged, and raises the alert `not_recording`",
     "server/helios_gateway/recorder/isolation.py: getaddrinfo": "the thread passes every exception to the callers",
     "helios_desktop/qt/event_rows.py: __init__": "the thread passes every exception to the loop, and continues",

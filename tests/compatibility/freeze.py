@@ -29,6 +29,7 @@ from helios_gateway.accounts.account_database import AccountDatabase
 from helios_gateway.accounts.accounts import AccountRole, Passwords
 from helios_gateway.config.schema import Config
 from tests.core.cluster.scene import captured
+from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.tools.lab.replay import RECORDINGS, read_run
 
 ROOT: Final = Path(__file__).parents[2]
@@ -87,7 +88,7 @@ def _write_recordings(folder: Path) -> list[Path]:
     save(folder / "etcd.helios", folder / "etcd-part.helios", creator, since_ns=since_ns)
     capture = tests / "fixtures" / "captures" / "leader_stopped_election_upstream_wiring.jsonl"
     _write_recording(folder / "helios.helios", captured(capture))
-    logs = tests / "core" / "sources" / "etcd" / "logs" / "real" / "paused-leader.tar.xz"
+    logs = REAL / "paused-leader.tar.xz"
     import_logs([logs], folder / "logs.helios", lambda _done, _total: None)
     demo = ("--demo", "--seed", "1", "--random-faults", "--speed", "30", "--for", "6")
     assert main(("record", *demo, "--out", str(folder / "demo.helios"))) == 0
