@@ -42,6 +42,15 @@ def test_incidents_of_logs_name_each_stop_and_leave_no_file(shell: Shell, logs: 
 
 
 @pytest.mark.slow
+def test_stops_in_turn_have_their_own_times_causes_and_outages(shell: Shell, logs: list[str]) -> None:
+    assert [line.split(" ", 3)[3] for line in shell.run("incidents", *logs).stdout.splitlines()] == [
+        "cp2 was stopped for 10 s (killed or crashed); there was no leader for 1.2 to 1.6 s",
+        "  then cp1 was stopped for 10 s",
+        "  then cp2 and cp3 were stopped for up to 24 s; there was no leader for 12.2 to 12.6 s",
+    ]
+
+
+@pytest.mark.slow
 def test_hostile_warning_is_saved_and_shown_as_text(shell: Shell, tmp_path: Path) -> None:
     log, saved, report = (tmp_path / name for name in ("n1.log", "n1.helios", "n1.html"))
     log.write_text(f"{written(LEADER)}\n" + written("odd <script>\x1b[2J", 9, "warn", {"error": "its cause"}) + "\n")

@@ -1,7 +1,7 @@
-"""`helios-desktop incidents`: what went wrong in a cluster, one line per incident."""
+"""`helios-desktop incidents`: what went wrong in a cluster."""
 
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -19,7 +19,7 @@ from helios_desktop.cli.output import Output, has_colours, json_text, print_mess
 from helios_desktop.cli.recordings import SAVE_ERRORS, resolve_range
 from helios_desktop.cli.source_options import GivenSource, source_argument
 from helios_desktop.cli.time_options import WHOLE_RECORDING, TimeRange
-from helios_desktop.core.cluster.incidents.rows import IncidentRow, incident_row, incident_rows, open_rows
+from helios_desktop.core.cluster.incidents.rows import IncidentRow, episode_rows, incident_row, incident_rows, open_rows
 from helios_desktop.core.export.progress import Job
 from helios_desktop.core.export.report_checks import Checked, checked_curves, what_was_checked
 from helios_desktop.core.export.report_reading import read_range
@@ -68,8 +68,9 @@ async def command(
     until: Instant | None,
     reanalyzes: bool,
 ) -> int:
-    """Print the incidents of a cluster, a recording or logs, one line per incident.
+    """Print the incidents of a cluster, a recording or logs.
 
+    Each has one line. If its faults followed each other, each later one has a line that begins with "then".
     A live cluster is watched until Ctrl-C. With --since, it prints the past and what still lasts, and exits.
     """
     options = IncidentsOptions(as_json, for_s, TimeRange(since, until))
@@ -113,7 +114,7 @@ async def print_incidents(
     stream = line_stream(out, as_json=options.as_json, colour=colour)
     await monitor.run_past()
     past = incident_rows(monitor.log.events(0), open_rows(monitor.state, monitor.state.now_ns))
-    write_all(stream, map(format_row, sorted(past, key=lambda row: row.at_ns)))
+    write_all(stream, _past_lines(sorted(past, key=lambda row: row.at_ns), out, as_json=options.as_json, colour=colour))
     printed |= {row.incident.subject: (row.incident.sentence, row.incident.severity) for row in past}
     for_s = options.watched_s
     how_long = "until Ctrl-C" if for_s is None else f"for {duration_text(round(for_s * NS))}"
@@ -145,13 +146,21 @@ async def incidents_of_recording(
             print_message(
                 err, escaped(line.replace("no incidents", "warnings, but no incidents") if warnings else line)
             )
-    format_row = _formatter(out, as_json=options.as_json, colour=colour)
+    lines = _past_lines(rows, out, as_json=options.as_json, colour=colour)
     records = [json_text(_warning_record(warning), out) for warning in warnings if options.as_json]
-    write_all(line_stream(out, as_json=options.as_json, colour=colour), [*map(format_row, rows), *records])
+    write_all(line_stream(out, as_json=options.as_json, colour=colour), [*lines, *records])
     if warnings and not options.as_json:
         print_message(err, f"{WARNINGS_TITLE}:")
         write_all(err, (f"  {escaped(warning.line(partial(log_time_text, zone=None)))}" for warning in warnings))
     return ExitCode.SUCCESS
+
+
+def _past_lines(rows: Iterable[IncidentRow], out: TextIO, *, as_json: bool, colour: bool) -> Iterator[str]:
+    format_row = _formatter(out, as_json=as_json, colour=colour)
+    for row in rows:
+        first, *later = [row] if as_json else episode_rows(row)
+        yield format_row(first)
+        yield from (format_row(replace(episode, summary=f"  then {episode.summary}")) for episode in later)
 
 
 def _formatter(out: TextIO, *, as_json: bool, colour: bool) -> Callable[[IncidentRow], str]:

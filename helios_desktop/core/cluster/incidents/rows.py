@@ -4,14 +4,16 @@ from collections.abc import Iterable
 from typing import Final
 
 from msgspec import Struct
+from msgspec.structs import replace
 
+from helios_desktop.core.cluster.incidents.title import episodes_of, title_of
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.event import Event, one_line
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.formatting import length_text
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.incident import Fault, Incident
 from helios_desktop.core.model.sentences import as_sentence
 
 END_UNKNOWN: Final = "end unknown"
@@ -71,6 +73,33 @@ def incident_row(incident: Incident, last_ns: int, *, is_open: bool = False) -> 
         sentence=shown.sentence,
         summary=one_line(shown.summary("")),
     )
+
+
+def episode_rows(row: IncidentRow) -> list[IncidentRow]:
+    """Return a row for each group of faults that overlapped, for a list in which an incident cannot be opened."""
+    incident = row.incident
+    if any(fault.cause not in RULES for fault in incident.faults) or len(episodes := episodes_of(incident.faults)) == 1:
+        return [row]
+
+    def nearest(since_ns: int, until_ns: int) -> list[Fault]:
+        def overlap_ns(fault: Fault) -> int:
+            return min(until_ns, fault.until_ns or until_ns) - max(since_ns, fault.since_ns)
+
+        return max(episodes, key=lambda episode: max(map(overlap_ns, episode)))
+
+    spans = [(nearest(span.since_ns, span.until_ns), span) for span in incident.spans]
+    outages = [(nearest(outage.began_ns[1], outage.lasted_ns), outage) for outage in incident.outages]
+    pieces = (
+        replace(
+            incident if faults is episodes[-1] else replace(incident, is_closed=True, new_leader=None),
+            faults=tuple(faults),
+            title=title_of(faults),
+            spans=tuple(span for owner, span in spans if owner is faults),
+            outages=tuple(outage for owner, outage in outages if owner is faults),
+        )
+        for faults in episodes
+    )
+    return [incident_row(piece, row.last_ns, is_open=row.is_open) for piece in pieces]
 
 
 def _other_effect(incident: Incident) -> str:

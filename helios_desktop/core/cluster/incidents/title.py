@@ -1,7 +1,7 @@
 """Words the faults of an incident as one phrase."""
 
 from collections.abc import Iterator, Sequence
-from itertools import groupby, pairwise
+from itertools import chain, groupby, pairwise
 from typing import Final
 
 from helios_desktop.core.cluster.rules.catalog import RULES
@@ -47,6 +47,16 @@ def parts_of(faults: Sequence[Fault]) -> list[Part]:
         part = list(alike)
         parts += [part] if _is_one_at_a_time(part) else _by_time(part)
     return [[fault for fault in faults if first[_trouble(fault)] in part] for part in parts]
+
+
+def episodes_of(faults: Sequence[Fault]) -> list[list[Fault]]:
+    """Cut the faults wherever all earlier ones were over, unless the same trouble only came again."""
+    unbroken: list[list[Fault]] = []
+    for fault in faults:
+        if not unbroken or all(other.until_ns and other.until_ns + NS < fault.since_ns for other in unbroken[-1]):
+            unbroken.append([])
+        unbroken[-1].append(fault)
+    return [list(chain(*alike)) for _key, alike in groupby(unbroken, lambda some: set(map(_trouble, some)))]
 
 
 def _by_cause(faults: Sequence[Fault]) -> list[Part]:

@@ -14,6 +14,7 @@ from helios_desktop.core.cluster.health.evidence import Evidence
 from helios_desktop.core.cluster.health.leader import Leadership
 from helios_desktop.core.cluster.health.writes import WriteVerdict
 from helios_desktop.core.cluster.incidents.grouping import STANDING_NS, update_incidents
+from helios_desktop.core.cluster.incidents.rows import episode_rows, incident_row
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.health import Finding, Health, MemberHealth, Reachability
@@ -89,6 +90,10 @@ def test_each_loss_is_named_and_announced_and_each_alert_is_resolved(steps: list
     assert lost <= {node for alert in sent if alert.until_ns is None for node in alert.nodes}
     assert not cluster.state.open_incidents
     assert sorted({alert.number for alert in sent}) == sorted(alert.number for alert in sent if alert.until_ns)
+    for incident in cluster.incidents.values():
+        episodes = [row.incident for row in episode_rows(incident_row(incident, cluster.state.now_ns))]
+        assert sum((episode.faults for episode in episodes), ()) == incident.faults
+        assert max(episode.severity for episode in episodes) is incident.severity
 
 
 def test_rules_explain_only_other_rules_and_in_no_cycle() -> None:
