@@ -17,7 +17,7 @@ class VerifyFailure(Enum):
 
 def verify_failure(error: BaseException) -> VerifyFailure | None:
     """Return why a server's certificate was rejected; None for another reason, or another error."""
-    code = error.verify_code if isinstance(error, ssl.SSLCertVerificationError) else None
+    code = getattr(error, "verify_code", None)
     return next((failure for failure in VerifyFailure if code in failure.value), None)
 
 

@@ -123,3 +123,15 @@ async def test_codes_of_windows_and_macos_are_diagnosed(
     error.verify_code, error.verify_message = code, "in the language of the system"
     async with serving(certificate) as address:
         assert (await diagnose(error, address, Tls())).diagnosis is diagnosis
+
+
+@pytest.mark.parametrize("kind", [ssl.SSLError, ssl.SSLCertVerificationError])
+async def test_error_of_truststore_without_a_code_is_reported(kind: type[ssl.SSLError]) -> None:
+    failure = await diagnose(kind("Peer sent no certificates"), Address("https", "127.0.0.1", 9), Tls())
+    assert failure.detail.endswith(": Peer sent no certificates")
+
+
+async def test_ca_file_replaces_the_system_certificates(bundle: Path) -> None:
+    trustme.CA().cert_pem.write_to_path(own := bundle.with_name("own.pem"))
+    with pytest.raises(ssl.SSLCertVerificationError):
+        await connect(Tls(str(own)))

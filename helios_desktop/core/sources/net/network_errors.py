@@ -111,10 +111,12 @@ def _cause_of_os_error(error: OSError) -> tuple[Cause, str]:
 def _tls_problem(error: BaseException) -> tuple[Diagnosis, str]:
     if not isinstance(error, ssl.SSLError):
         return Diagnosis.NONE, str(error).removesuffix(".")
+    # Some errors of truststore have only a text, without the attributes that OpenSSL sets.
+    text = str(error.args[-1]) if error.args else "closed during the handshake"
     if isinstance(error, ssl.SSLCertVerificationError):
         has_expired = verify_failure(error) is VerifyFailure.EXPIRED
         diagnosis = Diagnosis.SERVER_CERTIFICATE_EXPIRED if has_expired else Diagnosis.SERVER_CERTIFICATE_UNTRUSTED
-        return diagnosis, f"certificate not trusted: {error.verify_message}"
-    if error.reason in _PLAIN_TEXT_ERRORS:
+        return diagnosis, f"certificate not trusted: {getattr(error, 'verify_message', text)}"
+    if (reason := getattr(error, "reason", None)) in _PLAIN_TEXT_ERRORS:
         return NO_TLS
-    return Diagnosis.NONE, f"TLS failed: {error.reason or error.strerror or 'closed during the handshake'}"
+    return Diagnosis.NONE, f"TLS failed: {reason or text}"

@@ -130,7 +130,7 @@ def _readable(path: str) -> Iterator[str]:
 
     The copy is another pipe, since a private key must not reach the disk. Raises OSError.
     """
-    if not Path(path).is_fifo():
+    if not path or not Path(path).is_fifo():  # "" would be the current folder, which may be forbidden
         yield path
         return
     content, (reading, writing) = _pipe_content(path), os.pipe()

@@ -4,6 +4,7 @@ import os
 import sys
 import threading
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import trustme
@@ -112,3 +113,8 @@ def test_encrypted_key_is_refused_without_asking_at_the_terminal(tmp_path: Path)
     key.write_bytes(private.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, encryption))
     with pytest.raises(TrustError, match=r"client\.key is encrypted"):
         Tls(cert_file=str(certificate), key_file=str(key)).context()
+
+
+def test_no_ca_file_needs_no_access_to_the_current_folder(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Path, "is_fifo", Mock(side_effect=PermissionError))  # as after `sudo -u` in root's home
+    assert Tls().context().check_hostname
