@@ -29,7 +29,6 @@ from helios_desktop.core.sources.net.address import etcd_endpoints
 from helios_desktop.core.sources.net.endpoint import Ask
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED
 from helios_desktop.core.sources.registry import source_of_scheme
-from helios_desktop.core.system.portable import expand_wildcards
 from helios_gateway.demo.demo_cluster import DemoOptions, demo_cluster
 
 SOURCE_HELP: Final = (
@@ -220,7 +219,7 @@ def _source(names: Sequence[str], connect: str | None, access: SourceOptions, de
         raise click.UsageError(
             f"{name} is a recording or a log, which needs no authentication. For a cluster of that name, use --connect."
         )
-    recording, logs = sort_files(expand_wildcards(map(_file_name, (name, *names[1:]))))
+    recording, logs = sort_files([_file_name(argument) for argument in (name, *names[1:])])
     return GivenSource(recording=recording, logs=logs)
 
 

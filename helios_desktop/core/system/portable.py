@@ -6,7 +6,6 @@ import shlex
 import sys
 import time
 from collections.abc import Iterable
-from glob import glob
 from pathlib import Path
 from typing import IO, Final
 
@@ -41,12 +40,6 @@ def join_command(words: Iterable[str]) -> str:
     # PowerShell also ends a text at typographic quotes.
     quoted = ((word, re.sub("(['‘-‛])", r"\1\1", word)) for word in words)
     return " ".join(word if re.fullmatch(r"[\w:./\\-]+", word) else f"'{inside}'" for word, inside in quoted)
-
-
-def expand_wildcards(names: Iterable[str]) -> list[str]:
-    """Replace each name that has a * with the files that match, if any. Only the shells of Windows do not do that."""
-    matches = ((name, glob(name) if IS_WINDOWS and "*" in name else []) for name in names)  # noqa: PTH207 - may be absolute
-    return [path for name, paths in matches for path in sorted(paths) or [name]]
 
 
 def sqlite_uri(path: Path) -> str:

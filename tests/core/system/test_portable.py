@@ -5,7 +5,6 @@ import os
 import subprocess
 import sys
 from itertools import pairwise
-from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
@@ -30,17 +29,6 @@ def test_backslash_in_a_command_is_kept_on_windows(
 def test_hostile_word_stays_one_text_in_powershell(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(portable, "IS_WINDOWS", True)
     assert portable.join_command(["tail", r"C:\a.helios", "a';b’$(c)", ""]) == r"tail C:\a.helios 'a'';b’’$(c)' ''"
-
-
-@pytest.mark.parametrize(("is_windows", "found"), [(True, ["a.log", "b.log"]), (False, ["*.log"])])
-def test_wildcard_is_expanded_only_on_windows(
-    monkeypatch: pytest.MonkeyPatch, tmp_path: Path, is_windows: bool, found: list[str]
-) -> None:
-    monkeypatch.setattr(portable, "IS_WINDOWS", is_windows)
-    monkeypatch.chdir(tmp_path)
-    for name in ("b.log", "a.log"):
-        Path(name).touch()
-    assert portable.expand_wildcards(["*.log", "*.gz", "[a].log"]) == [*found, "*.gz", "[a].log"]
 
 
 def test_sqlite_uri_of_a_network_drive_has_no_host() -> None:
