@@ -21,6 +21,7 @@ import qasync
 from PySide6.QtCore import QAbstractEventDispatcher, QEvent, QEventLoop, QObject, QTimer, qInstallMessageHandler
 from PySide6.QtWidgets import QApplication, QWidget
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.process import start_exit_deadline
 
 _GC_BUSY_MS: Final = 200
@@ -234,7 +235,8 @@ async def _run(
     def end_with_qt() -> None:
         nonlocal is_stopped_by_qt
         # A logout, or Quit in the Dock: macOS and Windows can end the process as soon as this function returns.
-        if windows_closed.is_set() and asyncio.current_task(loop) is None:
+        # Windows closes no window before that, but has no display that could be lost either.
+        if (IS_WINDOWS or windows_closed.is_set()) and asyncio.current_task(loop) is None:
             end(signal.SIGTERM)
             _process_events_until(app, task.done)
         else:

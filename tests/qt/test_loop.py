@@ -13,6 +13,7 @@ import pytest
 from PySide6.QtCore import QEventLoop, QTimer
 from PySide6.QtWidgets import QApplication, QDialog
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.loop import new_loop
 from helios_desktop.qt.widgets.dialogs import show_dialog
@@ -72,6 +73,7 @@ def test_objects_that_only_the_garbage_collector_frees_do_not_keep_the_process_f
     assert (ended.returncode, ended.stderr) == (7, "")
 
 
+@pytest.mark.skipif(IS_WINDOWS, reason="Windows has no X server")
 def test_lost_display_lets_main_finish_its_cleanup() -> None:
     # Qt stops its event loop by itself if the X server exits, as it does here.
     ended = run_program("""
@@ -280,3 +282,22 @@ def test_callback_waits_while_only_qt_runs(qapp: QApplication) -> None:
         assert not ran
         runner.run(asyncio.sleep(0))
     assert ran
+
+
+def test_logout_of_windows_waits_for_the_cleanup() -> None:
+    ended = run_program("""
+        from PySide6.QtCore import QMetaObject
+        sys.modules[run.__module__].IS_WINDOWS = True
+
+        def log_out():
+            QMetaObject.invokeMethod(QApplication.instance(), "aboutToQuit")  # as Qt does for WM_ENDSESSION
+            os._exit(0)
+
+        async def main():
+            QTimer.singleShot(0, log_out)
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.to_thread(print, "left cleanly", flush=True)
+    """)
+    assert (ended.returncode, ended.stdout) == (0, "left cleanly\n"), ended.stderr

@@ -5,7 +5,8 @@ from collections.abc import Awaitable, Callable, Iterable
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtCore import QFileInfo, QStandardPaths, Signal
+from PySide6.QtCore import QFileInfo, QStandardPaths, Qt, Signal
+from PySide6.QtGui import QCloseEvent
 from PySide6.QtWidgets import (
     QFileDialog,
     QFormLayout,
@@ -46,7 +47,7 @@ class WritingError(Exception):
 
 
 class WritingDialog(ModalDialog):
-    """A dialog that writes a file in `tasks`. Open it with `open()`; it cannot be closed while it writes.
+    """A dialog that writes a file in `tasks`. Open it with `open()`; closing it cancels the writing.
 
     Subclasses fill it with `lay_out`. `make_writer` returns the function that writes the file as selected.
     """
@@ -63,6 +64,7 @@ class WritingDialog(ModalDialog):
         self._choices: tuple[QWidget, ...] = ()
         self.is_writing = False
         self._is_cancelled = False
+        self._is_abandoned = False
         self.path = QLineEdit(str(path))
         self.progress = QProgressBar()
         self.message = make_note()
@@ -76,6 +78,14 @@ class WritingDialog(ModalDialog):
             self._is_cancelled = True
         else:
             super().reject()
+
+    def closeEvent(self, event: QCloseEvent) -> None:
+        """Close even while it writes, since a refusal would cancel a logout. It is deleted when the writing ends."""
+        if self.is_writing:
+            self._is_cancelled = self._is_abandoned = True
+            self.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose, on=False)
+            super().reject()
+        super().closeEvent(event)
 
     def start(self) -> None:
         """Write the file. Needs the running loop."""
@@ -132,6 +142,8 @@ class WritingDialog(ModalDialog):
         finally:
             self._set_writing(is_writing=False)
             self._show_message(sentence, kind=kind)
+            if self._is_abandoned:
+                self.deleteLater()
 
     def _show_progress(self, done: float) -> None:
         self.progress.setRange(0, _PROGRESS_STEPS if done else 0)  # the total is unknown while it is counted

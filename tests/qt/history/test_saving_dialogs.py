@@ -6,10 +6,11 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QSettings, Qt, QUrl
+from PySide6.QtCore import QEvent, QSettings, Qt, QUrl
 from PySide6.QtGui import QDesktopServices
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
+from shiboken6 import isValid
 
 from helios_desktop.core.journal.files import CancelledError
 from helios_desktop.core.journal.reader import JournalReader
@@ -236,4 +237,21 @@ async def test_report_shows_its_progress_and_can_be_cancelled(
     dialog.cancel.click()
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text() == "Export cancelled; no file was written."
+    assert not (tmp_path / "endless.html").exists()
+
+
+async def test_dialog_that_writes_does_not_cancel_a_logout(
+    window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
+    window.commands["recording.report"].trigger()
+    dialog = dialog_of(window)
+    dialog.path.setText(str(tmp_path / "endless.html"))
+    dialog.start()
+    assert dialog.close()
+    QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    assert isValid(dialog)
+    await until(lambda: not dialog.is_writing)
+    QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+    assert not isValid(dialog)
     assert not (tmp_path / "endless.html").exists()
