@@ -31,6 +31,7 @@ class OpenCluster:
     message:  why there is nothing to show, or nothing new; "" if there is no problem
     demo:     access to fault injection if this program serves the cluster
     is_ready: set as soon as there is a monitor or a message
+    is_dead:  an error has ended its task. Opening it again starts another
     """
 
     def __init__(self, config: ClusterConfig, demo: DemoAccess | None = None) -> None:
@@ -39,6 +40,7 @@ class OpenCluster:
         self.message = ""
         self.demo = demo
         self.is_ready = asyncio.Event()
+        self.is_dead = False
 
     @property
     def shown_config(self) -> ClusterConfig:
@@ -148,6 +150,7 @@ class Fleet:
         return task is not None and not task.done()
 
     def _start_watching(self, opened: OpenCluster) -> None:
+        opened.is_dead = False
         task = self._create_task(self._run(opened, self._previous_tasks(opened.config)), opened.config)
         task.add_done_callback(partial(self._on_stopped, opened))
         self._opened[opened] = task
@@ -214,6 +217,7 @@ class Fleet:
             return  # another task watches it now
         error = None if task.cancelled() else task.exception()
         if error is not None:
+            opened.is_dead = True
             opened.message = f"The monitor stopped because of an error in Helios Desktop: {error}"
         opened.is_ready.set()
         self._notify()

@@ -123,6 +123,14 @@ class ConnectController:
         """Ask for the credentials again, with the other fields filled in."""
         self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)))
 
+    def reconnect(self, monitor: Monitor) -> None:
+        """Let the monitor of the shown cluster connect now, or replace it if an error has stopped it."""
+        shown = self._host.shown
+        if shown is not None and shown.is_dead:
+            self._start(self._host.start_demo if shown.demo else partial(self._host.connect, shown.config))
+        else:
+            monitor.reconnect_now()
+
     def add_gateways(self, config: ClusterConfig, addresses: str) -> None:
         """Watch a cluster through these gateways as well, with the same credentials."""
         self._start(partial(self._add_gateways, config, addresses))
@@ -324,7 +332,7 @@ class ConnectionActions:
     def reconnect(self) -> None:
         """Connect now."""
         if self._monitor is not None:
-            self._monitor.reconnect_now()
+            self._connect_controller.reconnect(self._monitor)
             self._done()
 
     def disconnect(self) -> None:

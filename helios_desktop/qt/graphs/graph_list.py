@@ -236,10 +236,8 @@ class GraphList(QListView):
     def keyPressEvent(self, event: QKeyEvent) -> None:
         """Add or remove the graph of the current row."""
         row = self.graphs.row_at(self.currentIndex())
-        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter) and row is not None and row.key:
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space) and row is not None and row.key:
             toggle_in_view(self._panel, row.key)
-        elif event.key() == Qt.Key.Key_Space:
-            event.ignore()
         else:
             super().keyPressEvent(event)
 

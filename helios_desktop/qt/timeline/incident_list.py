@@ -302,8 +302,8 @@ class IncidentList(QTreeView):
         return place.x() >= self.width() - OUTDENT // 2 - COUNT_PX
 
     def keyPressEvent(self, event: QKeyEvent) -> None:
-        """Show an incident or an event with Enter, and copy the selection. Space does nothing."""
-        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter):
+        """Show an incident or an event with Enter or Space, and copy the selection."""
+        if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space):
             model, index = self._incidents, self.currentIndex()
             if (incident := model.incident_at(index)) is not None:
                 self._view.incident_requested.emit(incident)
@@ -311,8 +311,6 @@ class IncidentList(QTreeView):
                 self.inspect_requested.emit(number)
         elif event.matches(QKeySequence.StandardKey.Copy):
             self.copy_requested.emit()
-        elif event.key() == Qt.Key.Key_Space:
-            event.ignore()
         else:
             super().keyPressEvent(event)
 

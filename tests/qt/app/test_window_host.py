@@ -2,6 +2,7 @@
 
 import asyncio
 from pathlib import Path
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 from PySide6.QtCore import QSettings
@@ -9,6 +10,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.secrets import WAITING
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
@@ -183,3 +185,19 @@ async def test_banner_names_the_keyring_until_it_responds(host: WindowHost, prog
         host.window.say(later)
     program.secrets.on_answer()
     assert banner.text == later
+
+
+async def test_reconnect_replaces_a_monitor_that_an_error_has_stopped(
+    host: WindowHost, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    window = host.window
+    with monkeypatch.context() as patch:
+        patch.setattr(asyncio.get_running_loop(), "call_exception_handler", Mock())
+        patch.setattr(Monitor, "run", AsyncMock(side_effect=RuntimeError("a bug")))
+        await host.connect(cluster("a", 9))
+        await until(lambda: "a bug" in window.panels.banner.text)
+    stopped = window.live
+    window.commands["cluster.reconnect"].trigger()
+    await until(lambda: window.live not in (None, stopped))
+    assert "a bug" not in window.panels.banner.text
+    assert [opened.is_dead for opened in host.opened] == [False]

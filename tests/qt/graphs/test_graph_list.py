@@ -140,3 +140,10 @@ async def test_added_graph_replaces_none_below_the_title_bar_of_a_small_screen(w
     usual = in_view(window)
     click(window, "requests")
     assert in_view(window) == [*usual, "requests"]
+
+
+@pytest.mark.parametrize("key", [Qt.Key.Key_Return, Qt.Key.Key_Space])
+async def test_key_adds_the_graph_of_the_current_row(window: MainWindow, key: Qt.Key) -> None:
+    window.panels.graph_list.setCurrentIndex(row(window, "sessions"))
+    QTest.keyClick(window.panels.graph_list, key)
+    assert "sessions" in in_view(window)

@@ -181,7 +181,8 @@ def test_click_or_enter_shows_an_incident_and_its_events_can_be_selected(inciden
     assert [activated.at(call)[0] for call in range(activated.count())] == [1]
     view.setCurrentIndex(model.index(0, 0))
     QTest.keyClick(view, Qt.Key.Key_Return)
-    assert [shown.at(call)[0] for call in range(shown.count())] == [incidents.log[2].body] * 2
+    QTest.keyClick(view, Qt.Key.Key_Space)
+    assert [shown.at(call)[0] for call in range(shown.count())] == [incidents.log[2].body] * 3
 
 
 def test_click_selects_what_was_under_the_pointer_although_an_incident_began(incidents: Incidents) -> None:
