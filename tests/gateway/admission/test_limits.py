@@ -8,6 +8,7 @@ import struct
 import pytest
 from msgspec.structs import replace
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.limits import Limits
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
 from tests.gateway.served import SLOW, Serve, Until
@@ -94,6 +95,7 @@ async def test_connection_rate_limit_responds_before_the_request(
     assert logged(caplog, "127.0.0.1: too many new connections") == 1
 
 
+@pytest.mark.skipif(IS_WINDOWS, reason="asyncio for Windows closes the port then; see docs/how-to/install.md")
 @pytest.mark.parametrize("is_reset", [True, False])
 @pytest.mark.parametrize("limits", [replace(SLOW, connects_per_s=SELDOM_PER_S, connects_burst=2), SLOW])
 async def test_client_that_disconnects_before_accept_leaves_nothing(

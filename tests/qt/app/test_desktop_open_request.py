@@ -94,7 +94,7 @@ async def test_an_unknown_name_is_reported_in_the_window(host: WindowHost, progr
 
 async def test_a_missing_recording_is_reported_in_the_window(host: WindowHost, program: Program) -> None:
     await _open_request(OpenRequest(recording=Path("/nowhere/a.helios")), program, host)
-    assert "/nowhere/a.helios" in host.window.panels.banner.text
+    assert str(Path("/nowhere/a.helios")) in host.window.panels.banner.text
 
 
 def test_a_request_has_no_secrets_and_absolute_paths(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:

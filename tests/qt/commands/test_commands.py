@@ -26,7 +26,7 @@ from helios_desktop.qt.commands.actions import (
     needs_replay,
     plain_title,
 )
-from helios_desktop.qt.commands.commands import MENUS, Commands, Menus
+from helios_desktop.qt.commands.commands import MENUS, Commands, Menus, shown_keys
 
 LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
 REPLAY = ActionContext(is_watching=True, has_history=True, is_replay=True)
@@ -133,9 +133,9 @@ def test_shortcuts_work_if_the_menu_bar_is_hidden(scene: CommandsScene) -> None:
 
 def test_a_tool_tip_has_keys_and_reason(scene: CommandsScene) -> None:
     scene.commands.explain(scene.button, "one.again")
-    assert scene.button.toolTip() == "Reconnect (Ctrl+R)\nNo cluster is open."
+    assert scene.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})\nNo cluster is open."
     scene.commands.set_context(LIVE)
-    assert scene.button.toolTip() == "Reconnect (Ctrl+R)"
+    assert scene.button.toolTip() == f"Reconnect ({shown_keys('Ctrl+R')})"
 
 
 def test_menus_are_made_from_the_actions_and_say_what_is_on(scene: CommandsScene) -> None:

@@ -1,5 +1,8 @@
 """The list of shortcuts."""
 
+import sys
+
+import pytest
 from PySide6.QtWidgets import QLabel, QMainWindow
 from pytestqt.qtbot import QtBot
 
@@ -13,6 +16,7 @@ FIND = Action("one.find", "&Find", lambda: None, MenuSection.SEARCH, "Ctrl+F; /"
 BARE = Action("one.bare", "&Report", lambda: None, MenuSection.RECORDINGS)
 
 
+@pytest.mark.skipif(sys.platform == "darwin", reason="macOS writes keys as symbols")
 def test_actions_with_keys_are_listed_by_menu(qtbot: QtBot) -> None:
     window = QMainWindow()
     qtbot.addWidget(window)

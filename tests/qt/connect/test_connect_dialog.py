@@ -1,6 +1,7 @@
 """The Connect dialog: errors appear beside their fields, and secrets never reach the profile."""
 
 import asyncio
+import re
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -18,7 +19,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_config
 from tests.qt.connect.checks import pass_all
 from tests.qt.scene import FakeHost
-from tests.systems import HOME
+from tests.systems import HOME, NO_SUCH_FILE
 
 # The offscreen platform says so of every window whose size is fixed.
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -171,7 +172,8 @@ async def test_allowing_plain_text_does_not_carry_over_to_another_address(asked:
 async def test_invalid_ca_file_is_reported_below_the_field(asked: Asked, tmp_path: Path) -> None:
     asked.fill("https://gateway.example.com:8443")
     asked.dialog.form.ca_file.setText(str(tmp_path / "missing.pem"))
-    assert await asked.is_open_with("ca_file", "No such file")
+    assert await asked.is_open_with("ca_file", "Cannot read it")
+    assert re.search(NO_SUCH_FILE, asked.note("ca_file"))
     (tmp_path / "text.pem").write_text("no certificate")
     asked.dialog.form.ca_file.setText(str(tmp_path / "text.pem"))
     assert await asked.is_open_with("ca_file", "Not a PEM certificate")

@@ -32,6 +32,7 @@ from helios_desktop.qt.view import ViewContext
 from tests.core.export.story import NS, START_NS, story, write_journal
 from tests.qt.recordings import Until
 from tests.qt.scene import strict_tasks
+from tests.systems import posix_files
 
 NO_PONGS = EventFilter(hidden_types=frozenset({"pong"}))
 AT_NS = 1_700_000_000_000_000_000
@@ -207,7 +208,7 @@ async def test_missing_folder_is_reported_inline_and_can_be_retried(
     assert (tmp_path / "out.jsonl").is_file()
 
 
-@pytest.mark.parametrize("typed", ["~nobody-of-that-name/out.jsonl", "x" * 300])
+@pytest.mark.parametrize("typed", [pytest.param("~nobody-of-that-name/out.jsonl", marks=posix_files), "x" * 300])
 async def test_unwritable_file_is_reported_inline_and_can_be_retried(
     qtbot: QtBot, monitor: Monitor, tmp_path: Path, typed: str
 ) -> None:

@@ -23,6 +23,7 @@ from PySide6.QtWidgets import (
 from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.observation import Cause, Kind, Observation, Phase
 from helios_desktop.core.monitor.cluster_check import ClusterCheck
+from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.commands.palette_entries import action_entries
 from helios_desktop.qt.commands.shortcuts_dialog import ShortcutsDialog
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
@@ -474,7 +475,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     offered = {entry.id for entry in entries}
     assert offered > {"node.node1", "cluster.saved.p1"} | {action.id for action in watching.commands} - {"palette.open"}
     assert entries[0].id == "view.hold"  # what Enter by chance would do
-    assert next(one.keys for one in entries if one.id == "view.live") == "Ctrl+L"
+    assert next(one.keys for one in entries if one.id == "view.live") == shown_keys("Ctrl+L")
     QTest.keyClicks(palette.field, "node2")
     QTest.keyClick(palette.field, Qt.Key.Key_Return)
     assert watching.view.node == "node2"

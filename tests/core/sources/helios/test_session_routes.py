@@ -19,6 +19,7 @@ from helios_desktop.core.sources.helios.rest import RECORDING_PATH
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.failures import CallError
 from helios_desktop.core.sources.net.proxies import proxy_of
+from helios_desktop.core.system.portable import IS_WINDOWS
 from tests.core.sources.helios.small_gateway import SmallGateway, served, watched
 from tests.core.sources.proxy import proxied
 from tests.systems import posix_files, variables_with_case
@@ -170,6 +171,7 @@ def has_ipv6() -> bool:
 
 
 @pytest.mark.skipif(not has_ipv6(), reason="this machine has no IPv6")
+@pytest.mark.skipif(IS_WINDOWS, reason="on Windows, an IPv6 socket does not reach IPv4 addresses by default")
 async def test_ipv6_zone_is_not_sent(monkeypatch: pytest.MonkeyPatch) -> None:
     gateway = SmallGateway()
     async with served(gateway) as address:
