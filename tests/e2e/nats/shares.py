@@ -12,10 +12,11 @@ _TOKEN: Final = "0123456789abcdef" * 2
 
 
 class Share(NamedTuple):
-    """The clusters that a recorder says it watches, and those whose lease it holds."""
+    """The clusters that a recorder says it watches, those whose lease it holds, and its longest poll period."""
 
     watched: Collection[str]
     alerting: Collection[str]
+    period_s: float = 1
 
 
 def open_metrics(folder: Path) -> str:
@@ -35,11 +36,13 @@ async def read_share(port: int) -> Share | None:
     except (aiohttp.ClientError, OSError):
         return None
 
-    def clusters(metric: str) -> set[str]:
+    def clusters(metric: str) -> dict[str, float]:
         families = text_string_to_metric_families("\n".join(line for line in lines if line.startswith(metric + "{")))
-        return {sample.labels["cluster"] for family in families for sample in family.samples if sample.value}
+        samples = (sample for family in families for sample in family.samples)
+        return {sample.labels["cluster"]: sample.value for sample in samples if sample.value}
 
-    return Share(clusters("helios_cluster_watched"), clusters("helios_cluster_alerting"))
+    period_s = max(clusters("helios_gateway_poll_slowdown").values(), default=1)
+    return Share(set(clusters("helios_cluster_watched")), set(clusters("helios_cluster_alerting")), period_s)
 
 
 def division_errors(clusters: Collection[str], shares: Sequence[Share | None]) -> list[str]:

@@ -72,6 +72,16 @@ async def _wait_until_divided(recorders: Sequence[_Recorder], profiles: _Profile
         await asyncio.sleep(2)
 
 
+async def _wait_for_usual_pace(recorders: Sequence[_Recorder]) -> None:
+    """Recorders that start together overload the machine, and poll less. If that stays so, `recorded` shows it."""
+    deadline_s = time.monotonic() + _MAX_START_S
+    while time.monotonic() < deadline_s:
+        shares = [await read_share(recorder.port) for recorder in recorders]
+        if all(share and share.period_s <= _PERIOD_S for share in shares):
+            return
+        await asyncio.sleep(5)
+
+
 async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) -> _Cost:
     with ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory()))
@@ -82,6 +92,7 @@ async def _cost(count: int, profiles: _Profiles, seconds: float, checks: int) ->
             stack.callback(process.kill)
             process.start()
         shares = await _wait_until_divided(recorders, profiles, checks)
+        await _wait_for_usual_pace(recorders)
         pids = [recorder.pid for recorder in recorders]
         since_s, before = time.monotonic(), await _observations(recorders)
         nats_cpu, *cpu = await clusters._per_cent_of_a_core([nats.pid, *pids], seconds)
