@@ -25,7 +25,7 @@ def sentence_of(done: subprocess.CompletedProcess[str], code: int) -> str:
     (line,) = done.stderr.splitlines()
     assert line.startswith("helios-desktop: ")
     assert line.endswith((".", ")"))
-    assert "123" not in line.replace("127.0.0.1", "")
+    assert not any(secret in line for secret in (*ADMIN.values(), *VIEWER.values()))
     return line
 
 

@@ -11,7 +11,6 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.health import role_spans
-from helios_desktop.core.cluster.history import roles
 from helios_desktop.core.cluster.rules import procedures
 from helios_desktop.core.export import report_reading
 from helios_desktop.core.export.report import MAX_EVENTS, MAX_LINES, MAX_RAW_LENGTH, write_report
@@ -89,7 +88,7 @@ def test_timeline_has_lanes_and_graphs(stopped: Path) -> None:
 @pytest.mark.slow
 def test_lane_is_complete_after_a_long_partition(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tests.core.export.reported.CHECKPOINT_EVERY", 100)
-    for module in (role_spans, roles, report_reading):
+    for module in (role_spans, report_reading):
         monkeypatch.setattr(module, "MAX_ROLE_SPANS", 50)
     scene = three_live()
     play_seconds(scene, 60, "node3")
