@@ -287,11 +287,12 @@ def test_callback_waits_while_only_qt_runs(qapp: QApplication) -> None:
 def test_logout_of_windows_waits_for_the_cleanup() -> None:
     ended = run_program("""
         from PySide6.QtCore import QMetaObject
+        from helios_desktop.core.system.process import exit_now
         sys.modules[run.__module__].IS_WINDOWS = True
 
         def log_out():
             QMetaObject.invokeMethod(QApplication.instance(), "aboutToQuit")  # as Qt does for WM_ENDSESSION
-            os._exit(0)
+            exit_now(0)
 
         async def main():
             QTimer.singleShot(0, log_out)

@@ -1,5 +1,6 @@
 """Prepares the process of either program: secrets in the environment, the interpreter, and signals."""
 
+import ctypes
 import gc
 import os
 import re
@@ -65,9 +66,17 @@ EXIT_DEADLINE_S: Final = 5.0
 """A thread cannot be stopped, and a write to a full pipe blocks, so nothing else guarantees an end."""
 
 
+def exit_now(code: int) -> None:
+    """End the process without cleaning up."""
+    if sys.platform == "win32":  # `os._exit` would unload Qt, which can hang
+        kernel = ctypes.windll.kernel32
+        kernel.TerminateProcess(ctypes.c_void_p(kernel.GetCurrentProcess()), code)
+    os._exit(code)
+
+
 def start_exit_deadline(code: int) -> threading.Timer:
     """End the process with this code after `EXIT_DEADLINE_S`, without cleaning up, unless the timer is cancelled."""
-    deadline = threading.Timer(EXIT_DEADLINE_S, os._exit, [code])
+    deadline = threading.Timer(EXIT_DEADLINE_S, exit_now, [code])
     deadline.daemon = True
     deadline.start()
     return deadline
