@@ -28,7 +28,8 @@ CONFIG_HOME, DATA_HOME, STATE_HOME = (
 def bare_environment(home: Path) -> dict[str, str]:
     """Return the few variables that a program needs, for a user with this home folder."""
     if IS_WINDOWS:
-        return {HOME: str(home), DATA_HOME: str(home)} | {name: os.environ[name] for name in ("SYSTEMROOT", "TEMP")}
+        kept = {name: os.environ[name] for name in ("PATH", "SYSTEMROOT", "TEMP")}
+        return {HOME: str(home), DATA_HOME: str(home), **kept}
     return {HOME: str(home), "PATH": "/usr/bin:/bin"}
 
 

@@ -89,6 +89,7 @@ def test_servers_get_all_packages_of_the_app_except_qt() -> None:
     assert removed == {"dbus-fast", "pyqtgraph", "pyside6-essentials", "qasync", "shiboken6"}
 
 
+@posix_shell
 def test_one_line_names_what_the_skipped_tests_need(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
     (tmp_path / "dnf").touch(0o755)

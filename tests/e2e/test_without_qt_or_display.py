@@ -16,8 +16,8 @@ WITHOUT_QT = """
 import sys
 
 sys.modules |= dict.fromkeys(["PySide6", "shiboken6", "qasync", "pyqtgraph", "dbus_fast"])
-from helios_desktop.cli.main import main
-sys.exit(main(sys.argv[1:]))
+from helios_desktop.__main__ import main
+sys.exit(main())
 """
 
 

@@ -11,6 +11,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_gateway.admission.connections import Port, PortError
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from tests.gateway.served import Serve, Until
@@ -54,6 +55,7 @@ async def test_each_running_node_has_a_port(serve: Serve, until: Until) -> None:
         await until(lambda: is_open(ports["node4"].url))
 
 
+@pytest.mark.skipif(IS_WINDOWS, reason="there, asyncio leaves such a socket to the garbage collector")
 @pytest.mark.parametrize("iterations", range(5))
 async def test_connection_that_arrives_while_the_port_closes_is_closed(serve: Serve, iterations: int) -> None:
     async with serve() as served:

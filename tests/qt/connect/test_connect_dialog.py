@@ -453,7 +453,7 @@ def test_a_saved_cluster_opens_with_its_choice(qtbot: QtBot, host: FakeHost) -> 
     asked = Asked(qtbot, host, known)
     form = asked.dialog.form
     assert (form.choice, form.address.text()) == (SSH, "ada@cp1\nada@cp2")
-    assert (form.read(known).jump_host, form.read(known).ca_file) == ("bastion", "/ca")
+    assert (form.read(known).jump_host, form.read(known).ca_file) == ("bastion", str(Path("/ca").absolute()))
 
 
 @pytest.mark.parametrize("address", ["http://10.0.0.1:2379", "http://gateway.example.com:8080"])

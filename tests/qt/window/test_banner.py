@@ -140,7 +140,7 @@ def test_full_disk_is_shown_with_what_to_do(qtbot: QtBot, story: Story) -> None:
     monitor.status = RecordingStatus(False, "disk full")
     banner = banner_of(qtbot, story)
     assert banner.text.startswith("Nothing is being recorded: disk full. Monitoring continues.")
-    assert "/recordings" in banner.text
+    assert str(Path("/recordings")) in banner.text
 
 
 def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
