@@ -149,7 +149,9 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
     colours = member_colours([*moment.state.nodes, *moment.state.role_spans])
     traces = [trace(graph.series[name], axis) for name in shown]
     scale, is_log = _scale(traces, graph.unit)
-    notes = ["log scale"] * is_log + [f"{len(shown)} of {len(names)} shown"] * (len(shown) < len(names))
+    notes = ["log scale"] if is_log else []
+    if len(shown) < len(names):
+        notes.append(f"{len(shown)} of {len(names)} shown")
 
     def plot(
         label: Part, other_trace: Trace, shares: Array, colour: str, of: MemberGraph, *, is_live: bool

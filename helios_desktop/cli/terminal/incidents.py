@@ -64,7 +64,9 @@ def why_rows(moment: Moment, incident: Incident | None, width: int) -> list[Cont
 
     if incident is None:
         health = moment.health
-        reasons = [reason.text for reason in health.reasons] + [health.blind_spot] * bool(health.blind_spot)
+        reasons = [reason.text for reason in health.reasons]
+        if health.blind_spot:
+            reasons.append(health.blind_spot)
         return [
             *wrapped(line((moment.names.shorten(health.headline), STRONG)), width),
             *statement(health.detail),

@@ -149,7 +149,8 @@ def page(present: Moment, choices: Choices, notices: Sequence[str], width: int, 
         note = f"lines {first + 1} to {first + room - 2} of {len(rows)}" if hidden else ""
         # Without sides, which would be copied with a command.
         panels = box(title, note, rows[first:], width, room, sides=" ")
-        keys += [("↑↓", "Scroll")] * bool(hidden)
+        if hidden:
+            keys.append(("↑↓", "Scroll"))
     if fault := next_fault(moment, choices):
         keys.append(("s", fault[0]))
     keys += [("p", "Pause" if choices.paused is None else "Go live")] * (moment.first_ns is None)
@@ -177,7 +178,9 @@ def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> 
     detail = line(moment.names.shorten(health.detail))
     first = wrapped(detail, inner - clock.cell_length - 4)[0]
     rest = _at_most(2, line(detail.plain[len(first) :].lstrip()), inner, "  ")
-    rows = [line()] * is_tall + [spread(title, cluster, inner), spread(line("  ", first), clock, inner), *rest]
+    rows = [spread(title, cluster, inner), spread(line("  ", first), clock, inner), *rest]
+    if is_tall:
+        rows.insert(0, line())
     return [left(line("  ", row), width).stylize_before(band) for row in rows]
 
 

@@ -57,9 +57,8 @@ def sum_up(facts: Facts, findings: Sequence[Finding], tolerance: int | None) -> 
     if first.level is Health.CRITICAL:
         is_said = RULES[first.cause].scope is Scope.EFFECT or RULES[first.cause].mentions_writes
         is_said = is_said or facts.writes.writes in (Writes.WORKING, Writes.IDLE)
-        return Summary(
-            first.level, first.headline, " ".join([*causes, first.text, *[facts.writes.text] * (not is_said)])
-        )
+        texts = [first.text] if is_said else [first.text, facts.writes.text]
+        return Summary(first.level, first.headline, " ".join([*causes, *texts]))
     writes = first.text if RULES[first.cause].scope is Scope.EFFECT else _writes_text(facts, tolerance)
     return Summary(first.level, first.headline, " ".join([*causes, writes]))
 

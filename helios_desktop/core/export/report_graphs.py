@@ -338,7 +338,8 @@ def chart(summary: RangeSummary, curves: Curves, clock: Clock, story: IncidentSt
         stops = [bar for bar in _shades(summary, span, clock) if bar.kind == "stop"]
         for bar in stops:
             bar.kind, bar.text = "lost", bar.length
-        lanes += [("No writes", stops)] * bool(stops)
+        if stops:
+            lanes.append(("No writes", stops))
     graphs = [
         graph(shown, lines[:_MAX_LINES], span, colours, during, story.incident.nodes if story else ())
         for shown, lines in curves.graphs(summary.end)

@@ -60,7 +60,8 @@ class Legend:
         lines = sorted(
             graph.all_lines, key=lambda line: (line.line.name != graph.isolated, line.has_ended, -line.last[1])
         )
-        lines = sorted(lines[: int(area.height() // self._step + 1) * has_names], key=lambda line: line.line.name)
+        max_names = int(area.height() // self._step + 1) if has_names else 0
+        lines = sorted(lines[:max_names], key=lambda line: line.line.name)
         wanted = [area.top()] * len(lines)  # a name can be clicked, so it must not change places with another
         if len(lines) == 1 or any(line.line.key.is_bound for line in lines):  # these never cross
             lines.sort(key=lambda line: -line.last[1])
@@ -111,9 +112,8 @@ class Legend:
 
     def _title_room(self) -> float:
         measures = self.look.measures
-        return (
-            measures.gutter - _GAP_PX - (measure_text(self._ticks()[0][1], measures.axis) + 4) * bool(self.graph.lines)
-        )
+        tick_width = measure_text(self._ticks()[0][1], measures.axis) + 4 if self.graph.lines else 0
+        return measures.gutter - _GAP_PX - tick_width
 
     def _paint_gutter(self, painter: QPainter) -> None:
         graph, area, theme, measures = self.graph, self.area, self.look.theme, self.look.measures

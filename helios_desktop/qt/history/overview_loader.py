@@ -85,9 +85,7 @@ class OverviewLoader(QObject):
                 self._overview_reader, self._file = OverviewReader(request.path), file
             overview = self._overview_reader.read(request.view, request.state)
             return OverviewResult(request, overview, self._overview_reader.notes())
-        except EmptyError:
-            return OverviewResult(request, None, reason="Nothing is recorded yet.")
-        except FileNotFoundError:
+        except (EmptyError, FileNotFoundError):
             self._close_file()
             return OverviewResult(request, None, reason="Nothing is recorded yet.")
         except FAILURES as error:

@@ -24,7 +24,7 @@ from helios_desktop.core.sources.etcd_logs.findings.elections import LeaderTrans
 from helios_desktop.core.sources.etcd_logs.findings.excerpts import unexplained_faults
 from helios_desktop.core.sources.etcd_logs.findings.interruptions import find_interruptions
 from helios_desktop.core.sources.etcd_logs.findings.stops import ProcessEnd, Stops
-from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_signs
+from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_symptoms
 from helios_desktop.core.sources.etcd_logs.findings.warnings import with_warnings
 from helios_desktop.core.sources.etcd_logs.history import LoggedFault, LoggedMember, LoggedOutage, LogHistory, RaftStep
 from helios_desktop.core.sources.etcd_logs.parse.line import LogFile, LogLine
@@ -90,7 +90,7 @@ def _history(cluster: ClusterLogs) -> LogHistory:
             "Open a shorter part of the logs for all details."
         )
     members = _member_lines(cluster)
-    faults += find_signs(members, cluster.names)
+    faults += find_symptoms(members, cluster.names)
     for fault, outage in find_alarms(members):
         last_ns = fault.lines[-1].at_ns
         is_watched = any(log.covers(last_ns, past.end_ns - NS) for log in cluster.logs.values())

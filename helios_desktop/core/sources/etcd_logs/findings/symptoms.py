@@ -79,7 +79,7 @@ class MemberLines:
         return LoggedFault(cause, (self.name,), *span, text, tuple(shown.values()), detail=detail, value=value)
 
 
-def find_signs(members: Sequence[MemberLines], names: Mapping[str, str]) -> list[LoggedFault]:
+def find_symptoms(members: Sequence[MemberLines], names: Mapping[str, str]) -> list[LoggedFault]:
     """Return the faults, in no order. `names` are those of all members, by id."""
     elections = sorted(line.at_ns for member in members for line in member.lines if _ELECTED.search(line.msg))
     found: list[LoggedFault] = []

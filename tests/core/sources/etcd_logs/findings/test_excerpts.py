@@ -4,7 +4,7 @@ import pytest
 from msgspec.structs import replace
 
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_signs
+from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_symptoms
 from tests.core.sources.etcd_logs.real_logs import histories_of, real_lines
 from tests.core.sources.etcd_logs.said import ZERO_NS, member, said, start, text_of
 
@@ -103,4 +103,4 @@ def test_text_format_of_3_4_shows_a_missing_snapshot_and_the_shutdown_of_a_peer(
 def test_merged_line_is_a_burst_only_if_its_lines_were_close(span_s: int, expected: list[str]) -> None:
     (line,) = member(said(10, "slow fdatasync", {"took": "1.2s"})).lines
     merged = replace(line, count=5, span_ns=(ZERO_NS, ZERO_NS + span_s * NS))
-    assert [fault.cause for fault in find_signs([MemberLines("a", [merged], merged.last_ns)], {})] == expected
+    assert [fault.cause for fault in find_symptoms([MemberLines("a", [merged], merged.last_ns)], {})] == expected

@@ -2,7 +2,7 @@
 
 import pytest
 
-from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_signs
+from helios_desktop.core.sources.etcd_logs.findings.symptoms import MemberLines, find_symptoms
 from tests.core.sources.etcd_logs.said import fatal, member, ready, said, seconds, start
 
 Line = tuple[float, str]
@@ -13,7 +13,7 @@ ELECTED = said(101, "b2 became leader at term 3", level="info")
 def found(*members: MemberLines) -> list[tuple[object, ...]]:
     return [
         ("probably " * one.is_probable + one.cause, seconds(one.since_ns), seconds(one.until_ns))
-        for one in find_signs(members, {"a1": "a", "b2": "b"})
+        for one in find_symptoms(members, {"a1": "a", "b2": "b"})
     ]
 
 
@@ -69,7 +69,7 @@ def test_slow_disk_explains_its_late_heartbeats_and_slow_writes() -> None:
 
 
 def test_large_reads_name_the_client_and_the_prefix() -> None:
-    (fault,) = find_signs([member(*(read(at_s, 50_000_000) for at_s in range(10, 20)))], {})
+    (fault,) = find_symptoms([member(*(read(at_s, 50_000_000) for at_s in range(10, 20)))], {})
     assert fault.cause == "large_reads"
     assert fault.text.endswith("MB with the keys below /registry/pods to the client 10.0.0.9.")
 
@@ -93,5 +93,5 @@ def test_expired_certificate_is_that_of_the_peer() -> None:
     lines = [
         said(at_s, "prober detected unhealthy status", {"remote-peer-id": "b2", "error": error}) for at_s in (5, 9)
     ]
-    (fault,) = find_signs([member(*lines)], {"b2": "b"})
+    (fault,) = find_symptoms([member(*lines)], {"b2": "b"})
     assert (fault.cause, fault.members) == ("certificate", ("b",))
