@@ -5,6 +5,7 @@ import sys
 from contextlib import suppress
 from pathlib import Path
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.terminal import escaped_output, prepare_streams
 
 INTERRUPTED = 130
@@ -44,7 +45,7 @@ def _prepare_process() -> None:
     prepare_streams()
     # Nothing here multiplies matrices, but numpy would start a thread per core for that, which takes a while.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
-    if sys.platform != "win32" and not os.environ.get("HOME", "").startswith("/"):
+    if not IS_WINDOWS and not os.environ.get("HOME", "").startswith("/"):
         os.environ["HOME"] = _home()
 
 

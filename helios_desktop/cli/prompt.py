@@ -1,8 +1,6 @@
 """Asks the user at the terminal, while the event loop keeps running: for a password, or to confirm a host key."""
 
 import asyncio
-import os
-import sys
 from collections.abc import Callable
 from contextlib import AbstractAsyncContextManager, nullcontext
 from functools import partial
@@ -10,7 +8,7 @@ from typing import ClassVar, Final, TextIO
 
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.system.line_input import read_line
-from helios_desktop.core.system.terminal import unescaped
+from helios_desktop.core.system.terminal import is_in_background, unescaped
 
 CLEAR_LINE: Final = "\r\x1b[K"
 
@@ -26,7 +24,7 @@ def is_interactive(terminal_in: TextIO | None, terminal_out: TextIO) -> bool:
     """Return whether both streams are a terminal, and this is not a background job."""
     if terminal_in is None or not (terminal_in.isatty() and terminal_out.isatty()):
         return False
-    return not _is_in_background(terminal_in.fileno())
+    return not is_in_background(terminal_in.fileno())
 
 
 def is_asking() -> bool:
@@ -52,7 +50,7 @@ class Prompt:
     async def __call__(self, question: Question) -> str | None:
         """Return the answer. An empty line, Ctrl-D and “no” decline."""
         async with self.borrow_terminal(), self._turn:
-            if _is_in_background(self._descriptor):
+            if is_in_background(self._descriptor):
                 return None
             text = question.text if question.host in question.text else f"{question.host}: {question.text}"
             Prompt.is_open = True
@@ -70,11 +68,3 @@ class Prompt:
                 return answer
             text = "Type “yes” or “no”: "
         return None
-
-
-def _is_in_background(descriptor: int) -> bool:
-    """Return whether the system would stop this process if it read from the terminal."""
-    try:
-        return sys.platform != "win32" and os.tcgetpgrp(descriptor) != os.getpgrp()
-    except OSError:
-        return False  # it is not the controlling terminal

@@ -13,6 +13,7 @@ from click.core import ParameterSource
 
 from helios_desktop.core.config.connection_options import connection_options
 from helios_desktop.core.system.command_line import Group, run_program, write_output
+from helios_desktop.core.system.process import raise_open_files, take_secrets
 from helios_desktop.core.system.terminal import escaped_output
 from helios_desktop.core.system.version import DISTRIBUTION
 from helios_gateway.accounts.user_command import user
@@ -122,9 +123,7 @@ def _serve(options: Mapping[str, Any]) -> None:
     """Serve until SIGINT or SIGTERM, or only print or check the configuration."""
     from helios_desktop.core.config.resolve import SourceOptions  # noqa: PLC0415 - slow
     from helios_desktop.core.sources.net.address import etcd_endpoints  # noqa: PLC0415 - slow
-    from helios_desktop.core.system.process import take_secrets  # noqa: PLC0415 - slow
     from helios_gateway import service  # noqa: PLC0415 - slow
-    from helios_gateway.admission.limits import raise_open_files  # noqa: PLC0415 - slow
     from helios_gateway.config import reading  # noqa: PLC0415 - slow
 
     # The defaults of the limits depend on the number of open files, so raise it first.

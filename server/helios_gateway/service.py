@@ -4,18 +4,18 @@ import asyncio
 import logging
 import os
 import signal
-import socket
 import sys
 import time
 from collections.abc import Callable, Coroutine, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.config.setting_schema import settings_of
 from helios_desktop.core.config.settings_file import SettingsFile
-from helios_desktop.core.system.process import tune
+from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_desktop.core.system.process import send_datagram, tune
 from helios_desktop.core.system.tasks import run_until_first_end
 from helios_gateway import logs
 from helios_gateway.accounts.account_database import AccountFile, AccountFileError, DemoOrStoredAccounts, default_path
@@ -61,10 +61,8 @@ class SystemdNotifier:
     def send(self, **states: str | int) -> None:
         """Send one or more states, such as READY=1. Errors are ignored."""
         message = "\n".join(f"{name}={value}" for name, value in states.items())
-        if sys.platform != "win32" and self._address:
-            with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as connection:
-                connection.settimeout(_SEND_TIMEOUT_S)
-                connection.sendto(message.encode(), self._address)
+        if self._address:
+            send_datagram(self._address, message.encode(), _SEND_TIMEOUT_S)
 
 
 def _watchdog_s(environment: Mapping[str, str]) -> float | None:
@@ -218,8 +216,8 @@ class GatewayService:
     def _signals(self) -> Iterator[None]:
         loop = asyncio.get_running_loop()
         handlers: dict[int, Callable[[], object]] = {}
-        if sys.platform != "win32":  # its loop has no signal handlers, so Ctrl-C raises KeyboardInterrupt
-            handlers = {signal.SIGINT: self.stop, signal.SIGTERM: self.stop, signal.SIGHUP: self.reload}
+        if not IS_WINDOWS:  # its loop has no signal handlers, so Ctrl-C raises KeyboardInterrupt
+            handlers = {signal.SIGINT: self.stop, signal.SIGTERM: self.stop, signal.Signals["SIGHUP"]: self.reload}
         for number, handler in handlers.items():
             loop.add_signal_handler(number, handler)
         try:

@@ -1,7 +1,8 @@
-"""What differs between systems: the clock, commands, addresses of files, pipes, and the texts of errors."""
+"""What differs between systems: the clock, commands, files, pipes, and the texts of errors."""
 
 import os
 import re
+import select
 import shlex
 import sys
 import time
@@ -10,7 +11,10 @@ from pathlib import Path
 from typing import IO, Final
 
 IS_WINDOWS: Final = sys.platform == "win32"
-"""Code that uses a name which one system lacks compares `sys.platform` instead: mypy understands only that."""
+"""These choose a behaviour. A name that one system lacks needs a function in this package that compares
+`sys.platform`: mypy understands only that."""
+IS_MACOS: Final = sys.platform == "darwin"
+IS_LINUX: Final = sys.platform == "linux"
 
 
 def elapsed_ns() -> int:
@@ -55,6 +59,24 @@ def open_without_waiting(path: Path) -> IO[bytes]:
         descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
         os.set_blocking(descriptor, True)
     return os.fdopen(descriptor, "rb")
+
+
+def create_pipe(path: Path) -> int:
+    """Create a named pipe that only this user can open, and return a descriptor that never blocks. Raises OSError."""
+    if sys.platform == "win32":
+        raise OSError("Windows has no pipes in its file system")
+    os.mkfifo(path, 0o600)
+    return os.open(path, os.O_RDWR | os.O_NONBLOCK)
+
+
+def wait_for_data(pipe: IO[bytes], timeout_s: float) -> bool:
+    """Return whether a pipe can be read within this time. On Windows, which cannot wait for a pipe, always True."""
+    return IS_WINDOWS or bool(select.select([pipe], [], [], timeout_s)[0])
+
+
+def allows_scripts(folder: str) -> bool:
+    """Return whether a shell script in this folder can be run as a program. Raises OSError."""
+    return sys.platform != "win32" and not os.statvfs(folder).f_flag & getattr(os, "ST_NOEXEC", 0)
 
 
 def system_reason(error: OSError) -> str:

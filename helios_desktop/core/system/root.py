@@ -34,9 +34,18 @@ class UntrustedError(OSError):
         return str(self.strerror)
 
 
+def user_id() -> int | None:
+    """Return the effective user of this process; None on Windows."""
+    if sys.platform == "win32":
+        user = None
+    else:
+        user = os.geteuid()
+    return user
+
+
 def is_root() -> bool:
     """Return whether this process runs as root."""
-    return sys.platform != "win32" and os.geteuid() == 0
+    return user_id() == 0
 
 
 def use_own_folders(program: str) -> None:
@@ -115,6 +124,13 @@ def keep_permissions(old: Path, new_descriptor: int) -> None:
         status = old.lstat()
         if sys.platform != "win32" and stat.S_ISREG(status.st_mode) and not (is_root() and status.st_uid):
             os.fchmod(new_descriptor, status.st_mode & 0o777)
+
+
+def give_to_owner_of(folder: Path, descriptor: int) -> None:
+    """As root, give an open file to the owner of a folder. Raises OSError."""
+    if sys.platform != "win32" and is_root():
+        status = folder.stat()
+        os.fchown(descriptor, status.st_uid, status.st_gid)
 
 
 def check_opened(connection: sqlite3.Connection, resolved: Path) -> None:

@@ -61,6 +61,14 @@ def adapt_windows_streams() -> None:
                 stream.reconfigure(encoding=encoding, errors=stream.errors, newline="\n")
 
 
+def is_in_background(descriptor: int) -> bool:
+    """Return whether the system would stop this process if it read from the terminal."""
+    try:
+        return sys.platform != "win32" and os.tcgetpgrp(descriptor) != os.getpgrp()
+    except OSError:
+        return False  # it is not the controlling terminal
+
+
 def escaped(text: str) -> str:
     """Return the text for a terminal or a pipe: with `escaped_controls`, and with numbers that `grep` finds."""
     return escaped_controls(plain_numbers(text))

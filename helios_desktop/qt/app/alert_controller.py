@@ -1,6 +1,5 @@
 """Shows the alerts of all clusters: as desktop notifications, with a tray icon, and as counts in the window."""
 
-import sys
 from collections.abc import Callable
 from importlib.resources import files
 from pathlib import Path
@@ -9,6 +8,7 @@ from typing import TYPE_CHECKING
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.system.portable import IS_LINUX
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.version import PROGRAM
 from helios_desktop.qt.alerts.alerting import Alerting, ClusterAlert
@@ -98,7 +98,7 @@ class AlertController:
 
 def _find_service(opened: Callable[[object], None]) -> "NotificationService | None":
     """Return the notification service of the Linux desktop, or None on other systems, where Qt shows notifications."""
-    if sys.platform != "linux":
+    if not IS_LINUX:
         return None
     from helios_desktop.qt.alerts.notification_service import NotificationService  # noqa: PLC0415 - only on Linux
 

@@ -4,7 +4,6 @@ import hashlib
 import logging
 import os
 import platform
-import sys
 from collections.abc import Callable
 from dataclasses import replace
 from functools import partial
@@ -17,6 +16,8 @@ from PySide6.QtNetwork import QLocalServer, QLocalSocket
 
 from helios_desktop.core.config.resolve import SourceOptions
 from helios_desktop.core.sources.source import STANDARD_INPUT
+from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_desktop.core.system.root import user_id
 from helios_desktop.core.system.version import PROGRAM
 from helios_gateway.demo.demo_cluster import DemoOptions
 
@@ -136,10 +137,7 @@ def _socket_name(folder: Path) -> str:
     The host is part of the name because home folders can be shared between machines.
     """
     displays = (os.environ.get(name, "") for name in ("DISPLAY", "WAYLAND_DISPLAY", "QT_QPA_PLATFORM"))
-    if sys.platform == "win32":
-        user = os.environ.get("USERNAME", "")
-    else:
-        user = str(os.getuid())
+    user = os.environ.get("USERNAME", "") if IS_WINDOWS else str(user_id())
     identity = "\0".join((user, platform.node(), str(folder.resolve()), *displays))
     digest = hashlib.sha256(identity.encode("utf-8", "surrogateescape")).hexdigest()[:12]
-    return f"{PROGRAM}-{digest}" if sys.platform == "win32" else str(folder / f"{digest}.socket")
+    return f"{PROGRAM}-{digest}" if IS_WINDOWS else str(folder / f"{digest}.socket")

@@ -1,6 +1,5 @@
 """The actions of the window itself: pause, incidents, cluster health, full screen and quit."""
 
-import sys
 from collections.abc import Callable, Iterator
 from functools import partial
 
@@ -8,6 +7,7 @@ from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.system.portable import IS_MACOS
 from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_data, needs_demo
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.panels import Panels
@@ -94,7 +94,7 @@ def window_actions(
         "&Full screen",
         partial(_toggle_full_screen, window),
         MenuSection.WINDOW,
-        "Ctrl+Meta+F" if sys.platform == "darwin" else "F11",  # on macOS, F11 shows the desktop
+        "Ctrl+Meta+F" if IS_MACOS else "F11",  # on macOS, F11 shows the desktop
         is_on=window.isFullScreen,
         synonyms="kiosk wall display tv",
     )

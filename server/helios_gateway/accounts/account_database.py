@@ -5,7 +5,6 @@ import contextlib
 import logging
 import os
 import sqlite3
-import sys
 import threading
 import time
 from collections.abc import Iterator
@@ -17,7 +16,7 @@ from typing import Final
 import platformdirs
 
 from helios_desktop.core.system.portable import IS_WINDOWS, sqlite_uri
-from helios_desktop.core.system.root import check_opened, is_root, is_trusted, resolve_output
+from helios_desktop.core.system.root import check_opened, give_to_owner_of, is_trusted, resolve_output
 from helios_gateway.accounts.accounts import (
     DEMO_ACCOUNTS,
     Account,
@@ -232,10 +231,7 @@ class AccountDatabase:
             path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             # SQLite gives the same permissions to the files that it creates beside this one.
             with os.fdopen(os.open(path, os.O_CREAT | os.O_EXCL | os.O_RDWR, 0o600), "rb") as file:
-                if sys.platform != "win32" and is_root():
-                    # Root adds accounts for the user that runs the gateway.
-                    folder = path.parent.stat()
-                    os.fchown(file.fileno(), folder.st_uid, folder.st_gid)
+                give_to_owner_of(path.parent, file.fileno())  # root adds accounts for the user that runs the gateway
         except FileExistsError:
             return
         except OSError as error:

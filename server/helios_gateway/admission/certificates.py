@@ -2,12 +2,13 @@
 
 import asyncio
 import logging
-import os
 import shlex
 import ssl
-import sys
 from pathlib import Path
 from typing import Any, Final
+
+from helios_desktop.core.system.portable import IS_WINDOWS
+from helios_desktop.core.system.root import user_id
 
 _CHECK_INTERVAL_S: Final = 1.0
 _log = logging.getLogger(__name__)
@@ -99,8 +100,8 @@ class Certificates:
         status = self._key.stat()
         # A service can read root's key through its group, as with Debian's ssl-cert package.
         allowed = 0o640 if status.st_uid == 0 else 0o600
-        if sys.platform != "win32" and status.st_mode & 0o077 & ~allowed:
-            mode = 0o600 if status.st_uid == os.geteuid() else allowed
+        if not IS_WINDOWS and status.st_mode & 0o077 & ~allowed:
+            mode = 0o600 if status.st_uid == user_id() else allowed
             raise CertificateError(
                 f"other users can read or change the private key {self._key}: "
                 f"run `chmod {mode:o} {shlex.quote(str(self._key))}`"

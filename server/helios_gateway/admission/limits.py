@@ -1,7 +1,6 @@
 """The limits of the gateway, and the classes that apply those for messages and sockets."""
 
 import asyncio
-import sys
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -12,16 +11,13 @@ from aiohttp import web
 from msgspec import Struct, field
 
 from helios_desktop.core.config.setting_schema import PositiveFloat, PositiveInt, setting_info
+from helios_desktop.core.system.process import max_open_files
 from helios_gateway.admission import http_protocol
 from helios_gateway.admission.http_protocol import RETRY_WHEN_FULL_S
 from helios_gateway.admission.rates import LeakyBucket, Rate, RateLimiter
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import AbuseReason
 
-if sys.platform != "win32":
-    import resource
-
-_MAX_OPEN_FILES: Final = 65_536
 _RESERVED_FILES: Final = 256
 """For the rest of the process, and for connections that are accepted before they can be rejected."""
 _ERROR_INTERVAL_S: Final = 1.0
@@ -32,11 +28,7 @@ def _max_connections() -> int:
 
     Without a free file, asyncio's `accept` floods the log and blocks.
     """
-    if sys.platform == "win32":
-        files = _MAX_OPEN_FILES
-    else:
-        soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
-        files = _MAX_OPEN_FILES if soft == resource.RLIM_INFINITY else min(_MAX_OPEN_FILES, soft)
+    files = max_open_files()
     return max(files - _RESERVED_FILES, files // 2)
 
 
@@ -115,15 +107,6 @@ class Limits(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
     login_longest_wait_s: Annotated[PositiveFloat, setting_info("That wait doubles up to this maximum")] = 300.0
     logins_waiting: Annotated[PositiveInt, setting_info("Logins waiting to be checked; others get 503")] = 1_000
     keys: Annotated[PositiveInt, setting_info("Most recent addresses and users that each limit remembers")] = 10_000
-
-
-def raise_open_files() -> None:
-    """Raise the soft limit of open files to the hard limit (at most 65 536), as Go's runtime does."""
-    if sys.platform != "win32":
-        soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-        wanted = _MAX_OPEN_FILES if hard == resource.RLIM_INFINITY else min(_MAX_OPEN_FILES, hard)
-        if soft != resource.RLIM_INFINITY and soft < wanted:
-            resource.setrlimit(resource.RLIMIT_NOFILE, (wanted, hard))
 
 
 @dataclass(frozen=True, slots=True)

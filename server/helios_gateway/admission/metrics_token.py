@@ -4,10 +4,10 @@ import os
 import re
 import shlex
 import stat
-import sys
 from pathlib import Path
 from typing import Final
 
+from helios_desktop.core.system.portable import IS_WINDOWS
 from helios_desktop.core.system.root import open_secret
 
 CREDENTIAL: Final = "metrics-token"
@@ -34,7 +34,7 @@ def read_metrics_token(file: str) -> str:
             token = opened.read(_MAX_BYTES).strip()
     except OSError as error:
         raise MetricsTokenError(f"cannot read the metrics token {path}: {error.strerror or error}") from None
-    if mode & stat.S_IRWXO and sys.platform != "win32":
+    if mode & stat.S_IRWXO and not IS_WINDOWS:
         advice = f"run `chmod o= {shlex.quote(str(path))}`"
         raise MetricsTokenError(f"other users can read or change the metrics token {path}: {advice}")
     if not _TOKEN.fullmatch(token):

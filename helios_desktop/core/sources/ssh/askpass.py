@@ -9,7 +9,6 @@ import contextlib
 import os
 import re
 import shutil
-import sys
 import tempfile
 from collections.abc import Callable
 from pathlib import Path
@@ -17,6 +16,7 @@ from typing import Final, NamedTuple
 
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.sources.net.failures import CallError, Failure
+from helios_desktop.core.system.portable import allows_scripts, create_pipe
 
 # Opening a named pipe in both directions never blocks, even if this program has been killed. Without an answer, `ssh`
 # must end: it would try an empty password.
@@ -73,11 +73,7 @@ class Askpass:
         os.write(self._answers, secret_line(text))
 
     def _open_pipe(self, name: str, stack: contextlib.ExitStack) -> int:
-        flags = os.O_RDWR
-        if sys.platform != "win32":
-            os.mkfifo(self.folder / name, 0o600)
-            flags |= os.O_NONBLOCK
-        descriptor = os.open(self.folder / name, flags)
+        descriptor = create_pipe(self.folder / name)
         stack.callback(os.close, descriptor)
         return descriptor
 
@@ -98,7 +94,6 @@ def secret_line(text: str) -> bytes:
 
 def _parent_folder() -> str:
     for folder in (os.environ.get("XDG_RUNTIME_DIR", ""), tempfile.gettempdir(), "/tmp", str(Path.home())):  # noqa: S108 - only the parent
-        is_usable = _USABLE_PARENT.fullmatch(folder) and os.access(folder, os.W_OK)
-        if sys.platform != "win32" and is_usable and not os.statvfs(folder).f_flag & getattr(os, "ST_NOEXEC", 0):
+        if _USABLE_PARENT.fullmatch(folder) and os.access(folder, os.W_OK) and allows_scripts(folder):
             return folder
     raise PermissionError(0, "set TMPDIR to a short path that allows programs")

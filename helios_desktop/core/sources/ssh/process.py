@@ -3,14 +3,13 @@
 import asyncio
 import contextlib
 import os
-import signal
 import subprocess
-import sys
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, cast
 
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
+from helios_desktop.core.system.process import end_process_group
 
 _MAX_ERROR_BYTES: Final = 16_384
 _GRACE_S: Final = 1.0
@@ -86,9 +85,8 @@ class Process(asyncio.SubprocessProtocol):
 
     def terminate(self, *, kills: bool = False) -> None:
         """End the process and its children, such as the `ssh` to a jump host."""
-        if sys.platform != "win32" and not self.exited.is_set():
-            with contextlib.suppress(ProcessLookupError, PermissionError):
-                os.killpg(self.id, signal.SIGKILL if kills else signal.SIGTERM)
+        if not self.exited.is_set():
+            end_process_group(self.id, kills=kills)
 
     async def finish(self, within_s: float = _GRACE_S) -> None:
         """Wait for the end and the last output of the process; kill it if that takes longer.

@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import socket
 import ssl
-import sys
 import time
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import dataclass
@@ -30,6 +29,7 @@ from helios_desktop.core.sources.net.streams import certificate_of, open_stream
 from helios_desktop.core.sources.net.tls import HTTP_1, HTTP_2
 from helios_desktop.core.sources.net.tls_diagnosis import diagnose, diagnose_closed
 from helios_desktop.core.system.certificates import VerifyFailure, verify_failure
+from helios_desktop.core.system.portable import IS_LINUX
 from helios_desktop.core.system.timeouts import patient_timeout
 
 _HANDSHAKE_TIMEOUT_S: Final = 3.0
@@ -197,7 +197,7 @@ def _stays_on_this_machine(address: Address, transport: asyncio.Transport) -> bo
 
 def has_log_here(address: Address) -> bool:
     """Return whether the log of this machine's etcd is that of the member at an address."""
-    return sys.platform == "linux" and address.port in CLIENT_PORTS and _is_this_machine(address)
+    return IS_LINUX and address.port in CLIENT_PORTS and _is_this_machine(address)
 
 
 def is_forwarded(address: Address, member: Member) -> bool:

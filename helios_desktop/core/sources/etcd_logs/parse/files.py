@@ -8,7 +8,6 @@ import gzip
 import io
 import lzma
 import os
-import select
 import stat
 import sys
 import tarfile
@@ -29,7 +28,7 @@ from helios_desktop.core.sources.etcd_logs.parse.redaction import safe_text
 from helios_desktop.core.sources.etcd_logs.parse.tally import MAX_BURSTS, condensed
 from helios_desktop.core.sources.etcd_logs.parse.thinning import fair_share, joined_ranges, thinned
 from helios_desktop.core.sources.source import STANDARD_INPUT, FilesError
-from helios_desktop.core.system.portable import open_without_waiting
+from helios_desktop.core.system.portable import open_without_waiting, wait_for_data
 
 MAX_FILES: Final = 100_000
 MAX_KEPT: Final = 100_000
@@ -209,7 +208,7 @@ class _Reading:
         """Report progress until a pipe has data, so that the caller can cancel. `journalctl -f` never ends."""
         self._report()
         with suppress(io.UnsupportedOperation):
-            while sys.platform != "win32" and not select.select([pipe], [], [], _WAIT_S)[0]:
+            while not wait_for_data(pipe, _WAIT_S):
                 self._report()
 
     def _count_read(self, size: int) -> None:
