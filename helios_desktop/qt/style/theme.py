@@ -68,7 +68,7 @@ class Theme:
     accent:         the leader and the focus; accent_fill with on_accent: the top bar in a replay
     warning, critical: symbols and lines; their other colours are for filled areas (see `band`)
     no_leader:      time that may have been without a leader; no_leader_certain: that certainly was
-    dialog:         dialogs, the palette and the demo drawer; dialog_button: a button or a selected row on them
+    dialog:         dialogs, menus and the palette; dialog_button: a button or a selected row on them
     field:          inputs, with a border in field_line
     """
 
