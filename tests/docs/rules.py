@@ -8,7 +8,7 @@ from helios_desktop.core.cluster.rules.rule import Rule, Scope
 HEAD: Final = """\
 # Rules
 
-Each incident has a cause: the first of these rules that explains it. The table has the first steps of its advice;
+Each fault has a cause: the first of these rules that explains it. The table has the first steps of its advice;
 *Why?* and the report have all of them. Their commands only read; a step that changes an etcd cluster links to etcd's
 instructions. A rule finds nothing if the servers do not report what it reads.
 
