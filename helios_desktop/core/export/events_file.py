@@ -297,7 +297,7 @@ def write_export(
             raise write_error(path, error) from None
     is_cut = request.rows is not None and not request.is_complete
     limit = "Only the newest matches are included; for the others, export all events." if is_cut else ""
-    return Exported(written, f"{limit} {gap_warning(meta)}".strip())
+    return Exported(written, f"{limit} {gap_warning(meta, request.zone)}".strip())
 
 
 def _count(reader: SourceReader, request: ExportRequest, job: Job) -> RecordingCounts:

@@ -14,9 +14,9 @@ from helios_desktop.core.journal.manifest import MissingSpan, read_manifest
 from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.journal.reader import LAST, JournalReader
 from helios_desktop.core.journal.search import RecordingCounts
-from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.event import Gap, one_line
 from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.formatting import latency_text, signed_text
+from helios_desktop.core.model.formatting import Zone, date_time_text, latency_text, signed_text
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import format_timestamp, timestamp_or_none
 from helios_desktop.core.recordings.state_at import state_at
@@ -159,12 +159,20 @@ def meta_record(
     }
 
 
-def gap_warning(meta: ExportMeta) -> str:
-    """Return sentences about the data that an export lacks; "" if it has no gaps."""
+def gap_warning(meta: ExportMeta, zone: Zone) -> str:
+    """Return sentences about the data that an export lacks, with the time and reason of the first gap; "" if none."""
     sentences = []
     # After a reconnect, the gateway may have sent all that was missed.
-    if gaps := sum(gap.lost != 0 for gap in meta.gaps) + len(meta.unrecorded):
-        sentences.append(f"The export has {plural(gaps, 'gap')}; the first line of a JSON export says when and why.")
+    gaps = [(gap.since_ns, gap.summary("gap")) for gap in meta.gaps if gap.lost != 0]
+    gaps += [(span.since_ns, span.reason) for span in meta.unrecorded]
+    if gaps:
+        since_ns, reason = min(gaps)
+        first = f"at {date_time_text(since_ns, zone)} ({one_line(reason)})"
+        sentences.append(
+            f"The export has a gap {first}."
+            if len(gaps) == 1
+            else f"The export has {plural(len(gaps), 'gap')}, the first {first}. A JSON export lists them all."
+        )
     if meta.dropped_events:
         sentences.append(f"Retention had deleted {plural(meta.dropped_events, 'older event')}.")
     return " ".join(sentences)

@@ -19,6 +19,7 @@ from helios_desktop.cli.time_options import TimeRange
 from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.journal.copying import copy_gaps
 from helios_desktop.core.journal.writer import RecordingGap
+from helios_desktop.core.model.formatting import date_time_text
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.recordings.time_arguments import BeforeEnd, TimeOfDay
 from tests.cli.scripted import STATUS, cluster_of, phase
@@ -85,7 +86,15 @@ async def test_export_warns_of_gaps_that_its_filter_hides(
     with closing(sqlite3.connect(recording)) as connection, connection:
         copy_gaps(connection, [RecordingGap(START_NS + NS, START_NS + 2 * NS, "disk full", 5)])
     await run(recording, tmp_path / "out", err, file_format=file_format, for_s=None, types=frozenset({"status"}))
-    assert "The export has 1 gap;" in err.getvalue()
+    assert f"The export has a gap at {date_time_text(START_NS + NS, None)} (disk full)." in err.getvalue()
+
+
+async def test_export_counts_its_gaps_and_names_the_first(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
+    gaps = [RecordingGap(START_NS + at_s * NS, START_NS + (at_s + 1) * NS, f"reason\n{at_s}", 5) for at_s in (3, 1)]
+    with closing(sqlite3.connect(recording)) as connection, connection:
+        copy_gaps(connection, gaps)
+    await run(recording, tmp_path / "out", err, file_format=Format.CSV, for_s=None)
+    assert f"2 gaps, the first at {date_time_text(START_NS + NS, None)} (reason 1)." in err.getvalue()
 
 
 @pytest.mark.parametrize(("types", "has_status"), [(None, False), (frozenset({"status"}), True)])
