@@ -46,7 +46,7 @@ class OverviewLoader(QObject):
         # Not a task: a timer starts the load, and it may fire while the asyncio loop is not running.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="overview")
         self._request: OverviewRequest | None = None
-        self._is_loading = False
+        self._is_loading = self._is_closed = False
         self._file: tuple[Path, tuple[int, int] | None] | None = None
         self._overview_reader: OverviewReader | None = None
         self._done.connect(self._finish)
@@ -57,15 +57,14 @@ class OverviewLoader(QObject):
         self._load_next()
 
     def close(self) -> None:
-        """Wait for the running request, and close the file."""
-        self._request = None
-        self._is_loading = True
+        """Wait for the running request, and close the file. Its result and later requests are dropped."""
+        self._is_closed = True
         self._thread.shutdown()
         self._close_file()
 
     def _load_next(self) -> None:
         request = self._request
-        if request is not None and not self._is_loading:
+        if request is not None and not self._is_loading and not self._is_closed:
             self._request = None
             self._is_loading = True
             self._thread.submit(self._load, request).add_done_callback(self._done.emit)
@@ -73,7 +72,8 @@ class OverviewLoader(QObject):
     def _finish(self, load: Future[OverviewResult]) -> None:
         self._is_loading = False
         self._load_next()
-        self.loaded.emit(load.result())
+        if not self._is_closed:
+            self.loaded.emit(load.result())
 
     def _load(self, request: OverviewRequest) -> OverviewResult:
         """Read the overview. Runs in the thread."""

@@ -1,9 +1,10 @@
-"""The overview follows the file on disk, even if it is replaced."""
+"""The overview follows the file on disk, even if it is replaced, until the loader is closed."""
 
+import threading
 from pathlib import Path
 
 import pytest
-from PySide6.QtCore import QObject
+from PySide6.QtCore import QCoreApplication, QObject
 
 from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
 from tests.qt.recordings import Until, begin, go_on
@@ -17,8 +18,8 @@ BEFORE_S, AFTER_S = 40, 10
 async def test_replaced_file_is_opened_again(tmp_path: Path, until: Until) -> None:
     path, parent = tmp_path / "a.journal", QObject()
     seen: list[OverviewResult] = []
-    surveying = OverviewLoader(parent)
-    surveying.loaded.connect(seen.append)
+    loader = OverviewLoader(parent)
+    loader.loaded.connect(seen.append)
     spans_ns = []
     for seconds in (BEFORE_S, AFTER_S):
         story = await begin(path)
@@ -26,11 +27,26 @@ async def test_replaced_file_is_opened_again(tmp_path: Path, until: Until) -> No
         go_on(story, seconds)
         await story.monitor.close_recording()
         seen.clear()
-        surveying.load(OverviewRequest(path, None, None))
+        loader.load(OverviewRequest(path, None, None))
         await until(lambda: bool(seen))
         overview = seen[0].overview
         assert overview is not None
         spans_ns.append(overview.last_ns - overview.first_ns)
         path.rename(tmp_path / f"away-{seconds}.journal")
     assert spans_ns == [BEFORE_S * 10**9, AFTER_S * 10**9]
-    surveying.close()
+    loader.close()
+
+
+@pytest.mark.usefixtures("qapp")
+def test_result_that_arrives_after_closing_is_dropped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    parent, request = QObject(), OverviewRequest(tmp_path / "a.journal", None, None)
+    seen: list[OverviewResult] = []
+    loader, is_submitted = OverviewLoader(parent), threading.Event()
+    monkeypatch.setattr(loader, "_load", lambda request: is_submitted.wait() and OverviewResult(request, None))
+    loader.loaded.connect(seen.append)
+    loader.load(request)
+    is_submitted.set()
+    loader.close()
+    QCoreApplication.sendPostedEvents(loader)
+    loader.load(request)
+    assert not seen
