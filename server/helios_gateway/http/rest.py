@@ -151,8 +151,9 @@ async def _read_body(request: web.Request, timeout_s: float) -> bytes:
             return bytes(body)
     except TimeoutError:
         raise web.HTTPRequestTimeout from None
-    except (web.RequestPayloadError, ConnectionError):
-        # The chunked encoding is invalid, or the client has disconnected.
+    except (web.RequestPayloadError, ConnectionError, RuntimeError):
+        # The chunked encoding is invalid, or the client has disconnected. If it did so before this handler started,
+        # aiohttp raises RuntimeError.
         raise web.HTTPBadRequest from None
 
 

@@ -1,6 +1,7 @@
 """The limits of requests, also behind a proxy, over real sockets: response, counter and log line."""
 
 import asyncio
+import contextlib
 import json
 import logging
 from collections.abc import AsyncIterator
@@ -12,6 +13,7 @@ from aiohttp.test_utils import make_mocked_request
 from msgspec.structs import replace
 
 from helios_gateway.admission.access import AccessPolicy, AccessRules
+from helios_gateway.admission.http_protocol import HttpConnection
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.admission.clients import ASK, SELDOM_PER_S, logged, raw, upgrade, witness
@@ -106,6 +108,25 @@ async def test_compressed_request_is_answered_with_415(
     assert b"\r\nAccept-Encoding: identity\r\n" in answer
     assert served.gateway.metrics.refused["body_encoding"] == 1
     assert logged(caplog, "geheim") == 0
+    assert not [record for record in caplog.records if record.exc_info]
+
+
+async def test_disconnect_before_the_handler_starts_is_not_logged_as_an_error(
+    served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    receive = HttpConnection.data_received
+
+    def receive_and_disconnect(connection: HttpConnection, data: bytes) -> None:
+        receive(connection, data)
+        if connection.transport is not None:
+            connection.transport.abort()
+
+    with monkeypatch.context() as patch, contextlib.suppress(ConnectionError):
+        patch.setattr(HttpConnection, "data_received", receive_and_disconnect)
+        request = b'POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: 50\r\n\r\n{"pass'
+        await raw(served.gateway.ports["node1"].number, request)
+    async with witness(served):
+        pass
     assert not [record for record in caplog.records if record.exc_info]
 
 
