@@ -425,7 +425,7 @@ class ClientLimits:
 
     def __init__(self, limits: Limits, metrics: Metrics, accounts: Accounts, *, is_proxied: bool = False) -> None:
         self.limits = limits
-        self.now_s = now_s = time.monotonic
+        self.now_s = now_s = time.perf_counter  # on Windows, `monotonic` has steps of 15.6 ms
         self.rejections = RejectionLog(metrics, now_s)
         self.connections = Connections(limits, self.rejections, now_s, is_proxied=is_proxied)
         self.socket_quota = SocketQuota(limits, self.rejections, now_s)

@@ -1,7 +1,6 @@
 """The limits of logins, over real sockets: response, counter and log line."""
 
 import asyncio
-import time
 from collections import Counter
 from pathlib import Path
 
@@ -41,7 +40,7 @@ async def test_wrong_passwords_cause_a_wait_with_retry_after(
 
 async def test_correct_password_after_the_wait_resets_the_backoff(serve: Serve) -> None:
     async with serve(limits=replace(SLOW, login_free=1, login_wait_s=100.0)) as served:
-        served.gateway.client_limits.login_throttle._now_s = clock = SecondsClock(time.monotonic())
+        served.gateway.client_limits.login_throttle._now_s = clock = SecondsClock(served.gateway.client_limits.now_s())
         for _ in range(2):
             assert (await log_in(served, "admin", "geheim"))[0] == 401
         assert (await log_in(served, "admin", "admin123"))[0] == 429
