@@ -168,7 +168,7 @@ def graph_rows(moment: Moment, graph: MemberGraph, range_s: int, width: int, hei
     # The series of the leader comes first. The highest rate of a column would hide that writes stopped.
     rates = next((series for key, series in moment.series.items() if key.kind == "commit_rate"), None)
     if moment.first_ns is not None:
-        headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("END", "PEAK" * bool(shown or rates)))
+        headings = (right((word, FAINT), _VALUE_WIDTH) for word in ("END", "PEAK" if shown or rates else ""))
     rows = [
         line(" " * label_width, (_tick_labels(axis), FAINT), *headings),
         line(left(("Leader", QUIET), label_width), _leader_lane(moment, axis), _leader_now(moment)),

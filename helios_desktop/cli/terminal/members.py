@@ -50,7 +50,7 @@ def _count(value: int | None) -> Part:
 def _fsync(figures: _Figures) -> Part:
     graph = GRAPHS["wal_fsync"]
     value_ms = graph.value(figures.report) if figures.report.measurements else None
-    text = "≈" * (value_ms is not None) + latency_text(value_ms)
+    text = latency_text(None) if value_ms is None else f"≈{latency_text(value_ms)}"
     return text, f"{STRONG} {WARNING}" if (value_ms or 0) > graph.high else ""
 
 

@@ -139,9 +139,12 @@ def page(present: Moment, choices: Choices, notices: Sequence[str], width: int, 
     if choices.mode == "overview":
         graphs = _graphs(moment, choices, width, room)
         panels = graphs + _incidents(moment, choices, width, room - len(graphs))
-        keys = [("↑↓", "Select")] * (len(listed(moment)) > 1) + [("Enter", "Why?"), ("e", "Events")]
+        keys = [("↑↓", "Select")] if len(listed(moment)) > 1 else []
+        keys += [("Enter", "Why?"), ("e", "Events")]
         if graphs:
-            keys += [("g", "Graph")] * (len(member_graphs(moment, _range(moment, choices)[0])) > 1) + [("r", "Range")]
+            if len(member_graphs(moment, _range(moment, choices)[0])) > 1:
+                keys.append(("g", "Graph"))
+            keys.append(("r", "Range"))
     else:
         title, rows = _text_panel(moment, choices, inner)
         hidden = max(0, len(rows) - room + 2)
@@ -153,7 +156,8 @@ def page(present: Moment, choices: Choices, notices: Sequence[str], width: int, 
             keys.append(("↑↓", "Scroll"))
     if fault := next_fault(moment, choices):
         keys.append(("s", fault[0]))
-    keys += [("p", "Pause" if choices.paused is None else "Go live")] * (moment.first_ns is None)
+    if moment.first_ns is None:
+        keys.append(("p", "Pause" if choices.paused is None else "Go live"))
     keys += [("?", "Help"), ("q", "Quit")]
     return [*(top + panels)[: max(0, height - 1)], _key_bar(keys, width)]
 

@@ -286,7 +286,7 @@ def graph(
         is_named = all(line.name != name for line in lines)
         path = curve.path(y_of, is_stepped=shown.is_stepped)
         colour = _BOUND_COLOUR if series.key.is_bound else colours.get(name)
-        lines.append(DrawnLine(name * is_named, path, y, colour))
+        lines.append(DrawnLine(name if is_named else "", path, y, colour))
     named = sorted((line for line in lines if line.name), key=lambda line: line.y)
     for line, y in zip(named, spread([line.y for line in named], _NAME_GAP), strict=True):
         line.y = y

@@ -346,7 +346,7 @@ def _draw_captions(painter: QPainter, px: int, captions: Sequence[Caption], widt
     taken: list[Span] = []
     for caption in sorted(captions, key=lambda caption: (math.isfinite(caption.right), caption.left)):
         for text in caption.texts:
-            width, left = measure_text(text, px), caption.left + _GAP_PX * bool(caption.left)
+            width, left = measure_text(text, px), caption.left + _GAP_PX if caption.left else 0
             if math.isinf(caption.right):
                 left = max(0, min(left, width_px - width - 1))
             else:  # after the words that reach into its span

@@ -195,7 +195,8 @@ class EventDetails(DetailsPage):
             link, below = ("", "") if is_line else self.message(key, observation.text)
             who = node_name_of(observation.observer, view.state)
             at = time_text(observation.received_ns, view.times)
-            found.append(DetailLine(who, evidence_text(observation), observation.text * is_line, at, link, below))
+            log_line = observation.text if is_line else ""
+            found.append(DetailLine(who, evidence_text(observation), log_line, at, link, below))
         link, below = self.message("json", msgspec.json.encode(event_record(event)).decode())
         found.append(DetailLine("JSON", "The event as in exports", "", "", link, below))
         return [paragraph("", sentences) if sentences else "", lines(found, 80)]

@@ -237,7 +237,7 @@ class Header(QFrame):
                 self.badge.show_text(environment, None, band.quiet)
         self.subscriptions.refresh()
         # The edge of a filled button is in line with the text of the others.
-        self._bar.setContentsMargins(0, 0, PADDING * (is_wide and not self.subscriptions.isHidden()), 0)
+        self._bar.setContentsMargins(0, 0, PADDING if is_wide and not self.subscriptions.isHidden() else 0, 0)
         self.search.show_parts("Search" if is_wide else "", "search", shown_keys(SEARCH_KEYS) if is_wide else "")
 
     def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:

@@ -146,7 +146,8 @@ class NodeTile(RowButton):
         for label, line in zip(self._causes, (first, SEPARATOR.join(rest)), strict=True):
             label.display(line, ink if fill else quiet, measures.body)
             label.setVisible(is_tall and bool(line or not tile.values))  # two rows keep the titles in one line
-        self._below.setContentsMargins(self._symbol.width() + _GAP, 6 * (is_tall and not (parts and tile.values)), 0, 0)
+        top = 6 if is_tall and not (parts and tile.values) else 0
+        self._below.setContentsMargins(self._symbol.width() + _GAP, top, 0, 0)
         self._show_values(measures, tile.values if is_tall else (), ink, faint)
 
     def resizeEvent(self, _event: QResizeEvent) -> None:

@@ -304,7 +304,7 @@ def judge_writes(evidence: Evidence, leadership: Leadership, members: Mapping[st
     leaders = [leadership.leader] if leadership.leader else claimants
     is_led = leadership.exists and all(evidence.has_majority(node) is not False for node in leaders)
     is_calm = is_led and not blocked.keys() & active
-    if quiet_ns <= period_ns * bool(is_led) + evidence.paced(2 * NS):
+    if quiet_ns <= (period_ns if is_led else 0) + evidence.paced(2 * NS):
         troubled = _find_troubled(evidence, leadership, [node for node in active if node in evidence.voters], blocked)
         if not troubled and leadership.leader and _is_majority_late(evidence, leadership.leader, members):
             troubled = (leadership.leader,)

@@ -71,7 +71,8 @@ def _outage(past: ClusterPast, stops: Stops, old: LoggedLeadership, stop: Downti
         # A majority had no heartbeat for an election timeout, or it would not have voted.
         high_ns = timers.contact_ended(end_ns)[1] if is_elected else losses[0][1]
         # So a leader that was killed just before the election had stood still already.
-        if all(low_ns < high_ns < max(first * is_elected, last - timers.shortest_ns) for first, last in causes):
+        limits_ns = (max(first if is_elected else 0, last - timers.shortest_ns) for first, last in causes)
+        if all(low_ns < high_ns < limit_ns for limit_ns in limits_ns):
             causes = [(low_ns, max(low_ns, high_ns))]
     earliest_ns = 0 if old.elected is None else old.elected[0]
     low_ns, high_ns = (max(at_ns, earliest_ns) for at_ns in min(causes or losses, key=lambda span: span[1]))
