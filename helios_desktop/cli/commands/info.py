@@ -209,7 +209,7 @@ def _session_text(session: RunRow) -> str:
 
 
 def _span_text(span: MissingSpan) -> str:
-    text = printable(span.reason)
+    text = printable(span.reason_text)
     if span.lost:  # zero means that the number is unknown
         text = f"{text}, at least {span.lost} lost"
     return f"  {_local_time(span.since_ns)} to {_local_time(span.until_ns)}, {text}"

@@ -164,7 +164,7 @@ def gap_warning(meta: ExportMeta, zone: Zone) -> str:
     sentences = []
     # After a reconnect, the gateway may have sent all that was missed.
     gaps = [(gap.since_ns, gap.summary("gap")) for gap in meta.gaps if gap.lost != 0]
-    gaps += [(span.since_ns, span.reason) for span in meta.unrecorded]
+    gaps += [(span.since_ns, span.reason_text) for span in meta.unrecorded]
     if gaps:
         since_ns, reason = min(gaps)
         first = f"at {date_time_text(since_ns, zone)} ({one_line(reason)})"

@@ -244,8 +244,7 @@ def _gap_table(summary: RangeSummary, clock: Clock) -> Table:
     """Return what was not recorded, and what each gateway did not report."""
     since_ns, until_ns = (summary.sessions[0].since_ns, summary.sessions[-1].until_ns) if summary.sessions else (0, 0)
     found: list[tuple[int, int, str, str, int | None]] = [
-        (gap.since_ns, gap.until_ns, "everything", report_summary.gap_reason(gap), gap.lost or None)
-        for gap in summary.missing
+        (gap.since_ns, gap.until_ns, "everything", gap.reason_text, gap.lost or None) for gap in summary.missing
     ]
     for session in summary.sessions:
         for gap in session.end.gaps:

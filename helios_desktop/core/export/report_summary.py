@@ -10,7 +10,7 @@ from helios_desktop.core.cluster.incidents.rows import IncidentRow, final_rows, 
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import Scope
 from helios_desktop.core.cluster.state import ClusterState, RoleSpan
-from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
+from helios_desktop.core.journal.manifest import MissingSpan
 from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event import summary as event_summary
 from helios_desktop.core.model.event_types import INCIDENT_TYPES, Severity
@@ -205,18 +205,13 @@ def lines(summary: RangeSummary, without: Incident | None = None) -> list[Line]:
             found.append(Line(session.events[-1].at_ns, "critical", what, more))
     for gap in summary.missing:
         what = f"Nothing was recorded for {duration_text(gap.until_ns - gap.since_ns)}."
-        found.append(Line(gap.since_ns, "gap", what, as_sentence(gap_reason(gap))))
+        found.append(Line(gap.since_ns, "gap", what, as_sentence(gap.reason_text)))
     for blind in chain.from_iterable(session.end.blind_spans for session in summary.sessions):
         until_ns = summary.sessions[-1].until_ns if blind.until_ns is None else blind.until_ns
         if until_ns > summary.sessions[0].since_ns and blind.since_ns < summary.sessions[-1].until_ns:
             what = f"No {summary.end.server} reported a status for {duration_text(until_ns - blind.since_ns)}."
             found.append(Line(blind.since_ns, "gap", what))
     return sorted(found, key=lambda line: line.at_ns)
-
-
-def gap_reason(gap: MissingSpan) -> str:
-    """Return why something was not recorded."""
-    return {BETWEEN_RUNS: "Helios Desktop was not running", DELETED: "deleted by retention"}.get(gap.reason, gap.reason)
 
 
 def _incident_line(row: IncidentRow) -> Line:

@@ -36,6 +36,12 @@ class MissingSpan(Struct, frozen=True):
     reason: str
     lost: int = 0
 
+    @property
+    def reason_text(self) -> str:
+        """The reason in words for the user."""
+        texts = {BETWEEN_RUNS: "Helios Desktop was not running", DELETED: "deleted by retention"}
+        return texts.get(self.reason, self.reason)
+
 
 class Manifest(Struct, frozen=True):
     """Facts about a recording or a journal at one point in time.

@@ -10,9 +10,8 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import IO, Final
 
+# If one system lacks a name, add a function to this package that compares `sys.platform`. mypy needs that.
 IS_WINDOWS: Final = sys.platform == "win32"
-"""These choose a behaviour. A name that one system lacks needs a function in this package that compares
-`sys.platform`: mypy understands only that."""
 IS_MACOS: Final = sys.platform == "darwin"
 IS_LINUX: Final = sys.platform == "linux"
 

@@ -1,4 +1,4 @@
-"""Prepares the process of either program: secrets in the environment, the interpreter, limits and signals."""
+"""The process of either program: its environment, interpreter, limits, signals, supervisor and children."""
 
 import ctypes
 import gc

@@ -89,14 +89,6 @@ async def test_export_warns_of_gaps_that_its_filter_hides(
     assert f"The export has a gap at {date_time_text(START_NS + NS, None)} (disk full)." in err.getvalue()
 
 
-async def test_export_counts_its_gaps_and_names_the_first(recording: Path, tmp_path: Path, err: io.StringIO) -> None:
-    gaps = [RecordingGap(START_NS + at_s * NS, START_NS + (at_s + 1) * NS, f"reason\n{at_s}", 5) for at_s in (3, 1)]
-    with closing(sqlite3.connect(recording)) as connection, connection:
-        copy_gaps(connection, gaps)
-    await run(recording, tmp_path / "out", err, file_format=Format.CSV, for_s=None)
-    assert f"2 gaps, the first at {date_time_text(START_NS + NS, None)} (reason 1)." in err.getvalue()
-
-
 @pytest.mark.parametrize(("types", "has_status"), [(None, False), (frozenset({"status"}), True)])
 async def test_periodic_messages_are_left_out_unless_asked_for(
     recording: Path, tmp_path: Path, err: io.StringIO, types: frozenset[str] | None, *, has_status: bool

@@ -1,0 +1,25 @@
+"""An export says when and why its first gap began."""
+
+from datetime import UTC
+
+import pytest
+
+from helios_desktop.core.export.meta import ExportMeta, gap_warning
+from helios_desktop.core.journal.manifest import BETWEEN_RUNS, DELETED, MissingSpan
+from helios_desktop.core.model.event import Gap
+from helios_desktop.core.model.timestamps import NS
+
+
+@pytest.mark.parametrize(
+    ("reason", "text"),
+    [(DELETED, "deleted by retention"), (BETWEEN_RUNS, "Helios Desktop was not running"), ("disk\nfull", "disk full")],
+)
+def test_reason_is_one_line_in_words(reason: str, text: str) -> None:
+    meta = ExportMeta("Test", (), 0, unrecorded=(MissingSpan(NS, 2 * NS, reason),))
+    assert gap_warning(meta, UTC) == f"The export has a gap at 1970-01-01 00:00:01 ({text})."
+
+
+def test_first_gap_is_the_earliest_in_which_data_is_missing() -> None:
+    replayed, disconnected = Gap("n1", "disconnected", NS, 2 * NS, lost=0), Gap("n1", "disconnected", 3 * NS)
+    meta = ExportMeta("Test", (), 0, gaps=(replayed, disconnected), unrecorded=(MissingSpan(4 * NS, 5 * NS, DELETED),))
+    assert gap_warning(meta, UTC).startswith("The export has 2 gaps, the first at 1970-01-01 00:00:03 (no connection).")
