@@ -87,7 +87,7 @@ async def test_error_says_what_to_do() -> None:
             pass
 
 
-@pytest.mark.parametrize(("username", "password"), [("", ""), ("ada", ""), ("", "secret")])
+@pytest.mark.parametrize(("username", "password"), [("ada", ""), ("", "secret")])
 async def test_incomplete_login_names_the_parameters(username: str, password: str) -> None:
     with pytest.raises(ConnectError, match="pass username and password, or a token"):
         async with connect("http://127.0.0.1:9", username=username, password=password):

@@ -76,9 +76,7 @@ class GivenSource:
         if reanalyzes and (self.recording is None or self.logs):
             raise click.UsageError("--reanalyze works only with a recording; anything else gets the current rules.")
 
-    async def resolve(
-        self, saved_clusters: SavedClusters, secrets: Secrets, ask: Ask | None = None, *, allows_anonymous: bool = False
-    ) -> ClusterConfig:
+    async def resolve(self, saved_clusters: SavedClusters, secrets: Secrets, ask: Ask | None = None) -> ClusterConfig:
         """Return the cluster, which is not the demo. Raises `ResolveError`.
 
         ask: asks for a missing password; by default at the terminal
@@ -89,23 +87,19 @@ class GivenSource:
             secrets=secrets,
             environment=self.environment,
             prompt=ask or prompt_at(sys.stdin, sys.stderr),
-            allows_anonymous=allows_anonymous,
         )
 
 
 @asynccontextmanager
-async def open_cluster_config(source: GivenSource, *, allows_anonymous: bool = False) -> AsyncIterator[ClusterConfig]:
-    """Yield the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`.
-
-    allows_anonymous: no credentials are needed without a username
-    """
+async def open_cluster_config(source: GivenSource) -> AsyncIterator[ClusterConfig]:
+    """Yield the addresses and credentials of a live cluster. The demo runs meanwhile. Raises `ResolveError`."""
     if source.cluster.is_demo:
         async with demo_cluster(source.demo) as demo:
             yield demo.config()
     else:
         secrets = Secrets()
         secrets.say = partial(print_message, sys.stderr)
-        config = await source.resolve(SavedClusters(), secrets, allows_anonymous=allows_anonymous)
+        config = await source.resolve(SavedClusters(), secrets)
         if config.skips_verify:
             print_message(sys.stderr, f"Warning: {NOT_VERIFIED}")
         yield config

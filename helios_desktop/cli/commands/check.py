@@ -72,7 +72,7 @@ async def command(*, source: GivenSource, watch_s: float, as_json: bool, compare
     """Test the connection to a cluster step by step."""
     options = CheckCommandOptions(watch_s, as_json, compares_data)
     # It also works without credentials, up to the step that needs them.
-    async with open_cluster_config(source, allows_anonymous=True) as config:
+    async with open_cluster_config(source) as config:
         return await check_all(config, options, now_ns=make_clock(), out=sys.stdout, err=sys.stderr)
 
 

@@ -16,7 +16,7 @@ from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S, Cre
 from helios_desktop.core.sources.net.endpoint import Ask, Endpoint
 from helios_desktop.core.sources.net.tls import Tls
 from helios_desktop.core.sources.pace import Throttle
-from helios_desktop.core.sources.registry import needs_login
+from helios_desktop.core.sources.registry import accepts_tokens
 
 _UNLIMITED_BYTES: Final = 2**62
 
@@ -108,11 +108,11 @@ class ClusterConfig:
     @property
     def lacks_login(self) -> bool:
         """Return whether the user must sign in before it makes sense to connect."""
-        return needs_login(self.addresses) and not (self.credentials.password or self.credentials.token)
+        return accepts_tokens(self.addresses) and self.credentials.has_login and not self.credentials.password
 
 
 async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Credentials | None:
-    """Load the saved credentials of a cluster; None if none are saved, although they are needed.
+    """Load the saved credentials of a cluster; None if it has a username, but no secret is saved.
 
     A cluster without an ID has none.
     """
@@ -120,7 +120,7 @@ async def load_credentials(saved_cluster: SavedCluster, secrets: Secrets) -> Cre
         return Credentials()
     token = await secrets.get(saved_cluster.id, "token") if saved_cluster.id else None
     password = await secrets.get(saved_cluster.id, "password") if saved_cluster.id and saved_cluster.username else None
-    if password is None and token is None:
+    if saved_cluster.username and password is None and token is None:
         return None
     # Without the password the user cannot log in, so only the token is used.
     return Credentials(saved_cluster.username if password is not None else "", password or "", token or "")

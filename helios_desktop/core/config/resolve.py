@@ -26,7 +26,7 @@ from helios_desktop.core.sources.net.credentials import Credentials, clean_token
 from helios_desktop.core.sources.net.endpoint import Ask, Question
 from helios_desktop.core.sources.net.failures import explain
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE, Tls, TrustError
-from helios_desktop.core.sources.registry import LIVE_SOURCES, needs_login, source_of_scheme
+from helios_desktop.core.sources.registry import LIVE_SOURCES, accepts_tokens, source_of_scheme
 from helios_desktop.core.sources.source import MemberSource
 from helios_desktop.core.system.root import open_secret
 
@@ -85,14 +85,13 @@ async def resolve_cluster(
     secrets: Secrets,
     environment: Mapping[str, str],
     prompt: Ask | None,
-    allows_anonymous: bool = False,
     is_unattended: bool = False,
 ) -> ClusterConfig:
     """Return the addresses and credentials of `source`, which is not the demo.
 
     Secrets are looked up in files on the command line, in the environment, and in the keyring (for a saved cluster). If
     there is none, `prompt` asks for the password; it is None without a user. That comes last, when nothing else can
-    fail. It also gets the questions of SSH later. With `allows_anonymous`, no secret is needed if there is no username.
+    fail. It also gets the questions of SSH later. Without a username, no secret is needed.
     With `is_unattended`, a file that cannot be used yet is only logged, since it is read again later.
     Raises `ResolveError`.
     """
@@ -107,21 +106,18 @@ async def resolve_cluster(
     jump_hosts = _jump_hosts(source, saved_cluster, addresses)
     if not 0 <= source.metrics_port <= _MAX_PORT:
         raise InvalidSourceError(f"{source.metrics_port} is not a port: leave it out, or use one up to {_MAX_PORT}.")
-    # Without a username, secrets in the environment are not for a source that needs no login.
-    has_login = bool(username) or needs_login(addresses)
-    if has_login and not allows_plain_text:
-        await _refuse_plain_text(addresses, may_resolve_later=is_unattended)
-    find_credentials = partial(
-        _find_credentials, source, username, environment if has_login else {}, saved_cluster, secrets
-    )
+    # Without a username, secrets in the environment are not for a source that has no tokens.
+    secret_variables = environment if username or accepts_tokens(addresses) else {}
+    find_credentials = partial(_find_credentials, source, username, secret_variables, saved_cluster, secrets)
     with _unusable_files(source, is_logged=is_unattended):
         check_tls_files(addresses, tls)
     credentials: Credentials | None = Credentials()
     with _unusable_files(source, is_logged=is_unattended):
         credentials = await find_credentials()
+    if not allows_plain_text and (username or source.token_file or (credentials and credentials.token)):
+        await _refuse_plain_text(addresses, may_resolve_later=is_unattended)
     if credentials is None:
-        is_anonymous = (allows_anonymous or not needs_login(addresses)) and not username
-        credentials = Credentials() if is_anonymous else await _ask_password(username, short_name(addresses), prompt)
+        credentials = await _ask_password(username, short_name(addresses), prompt) if username else Credentials()
     config = ClusterConfig(
         short_name(addresses),
         addresses,
@@ -324,10 +320,6 @@ def _given_credentials(source: SourceOptions, username: str, environment: Mappin
 
 
 async def _ask_password(username: str, address: str, prompt: Ask | None) -> Credentials:
-    if not username:
-        sentence = f"No credentials for {address}: add --user NAME, or a token with {_TOKEN_VARIABLE} or --token-file."
-        sentence += " For etcd, write etcd://HOST:PORT."
-        raise MissingLoginError(sentence)
     if prompt is None:
         raise MissingLoginError(
             f"No password for {username}, and no terminal to ask for it: "

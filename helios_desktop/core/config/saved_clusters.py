@@ -38,7 +38,7 @@ from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
-from helios_desktop.core.sources.registry import needs_login
+from helios_desktop.core.sources.registry import accepts_tokens
 
 FILE: Final = "profiles.toml"
 _SECTION: Final = "profiles"
@@ -98,7 +98,7 @@ class SavedCluster(_ClusterEntry, frozen=True, kw_only=True, forbid_unknown_fiel
     def needs_secret(self) -> bool:
         """Whether a password or token can belong to it. If not, the keyring is not opened, since it may be locked."""
         try:
-            return bool(self.username) or needs_login(parse_addresses("\n".join(self.addresses)))
+            return bool(self.username) or accepts_tokens(parse_addresses("\n".join(self.addresses)))
         except AddressError:
             return True
 

@@ -140,6 +140,9 @@ class Diagnosis(StrEnum):
     LOCAL_PORT = auto()  # it is unknown whether this port of this machine is a tunnel
     FORWARDED_PORT = auto()  # a member has responded at this address, which is not its own
     PROXY_NEEDS_LOGIN = auto()
+    LOGIN_REQUIRED = auto()  # the server refused a client without credentials
+    TOKEN_EXPIRED = auto()
+    TOKEN_REFUSED = auto()
     LOGIN_INTERCEPTED = auto()  # a proxy has refused the login, or has replaced the server's refusal
     BAD_GATEWAY = auto()  # a reverse proxy does not reach the server
     WEB_PAGE = auto()

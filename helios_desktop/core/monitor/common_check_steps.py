@@ -221,17 +221,16 @@ class GatewayChecks:
     async def try_login(self) -> Verdict:
         """Wait until the session has a token. Only the next step shows whether the gateway accepts it."""
         session, credentials = self._session, self._session.endpoint.credentials
-        if not (credentials.has_login or credentials.token):
-            advice = "Set a username (--user) or a token."
-            title = "No username or token given"
-            return Verdict(Outcome.FAILED, f"{title}.", advice, Cause.BAD_CREDENTIALS, title=title)
         started = await session.start()
         if isinstance(started, GatewaySession):
             started.poll(frozenset({Status}))  # if none is pushed, the response shows why
         if not await self._wait_for(lambda: Phase.CONNECTING in session.reached, CONNECTED_WITHIN_S):
             return failed(session.failure or Failure(Cause.TIMEOUT))
+        if credentials.is_anonymous:
+            return ok("No username or token given: connecting without a login.")
         if credentials.has_login:
-            return ok(f"Signed in at {session.observer.connection.login_path}.")
+            path = session.observer.connection.login_path
+            return ok(f"Signed in at {path}." if path else "The server has no login: connecting without one.")
         expires_ns, now_ns = session.observer.connection.token_expires_at_ns, session.now_ns()
         if expires_ns is None:
             return ok("Using the given token; when it expires is unknown.")

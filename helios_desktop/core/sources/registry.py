@@ -33,6 +33,6 @@ def source_of_scheme(scheme: str) -> LiveSource | None:
     return LIVE_SOURCES.get(name) if name else None
 
 
-def needs_login(addresses: Sequence[Address]) -> bool:
-    """Return whether these servers respond only to users who are signed in."""
-    return any(LIVE_SOURCES[address.source].needs_login for address in addresses)
+def accepts_tokens(addresses: Sequence[Address]) -> bool:
+    """Return whether these servers can have a secret without a username."""
+    return any(LIVE_SOURCES[address.source].accepts_tokens for address in addresses)

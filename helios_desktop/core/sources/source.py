@@ -232,7 +232,7 @@ class LiveSource(Source):
 
     open_session:         prepares a session; its `run` connects
     check_plan:           returns the steps of the connection check for an address, in order
-    needs_login:          whether nothing works without a password or token
+    accepts_tokens:       whether a token can take the place of a username and a password
     max_bytes_per_minute: what one server can add to the journal
     default_port:         for an address with this scheme and without a port
     api_paths:            users copy these together with an address, so they are removed from it
@@ -240,7 +240,7 @@ class LiveSource(Source):
 
     open_session: Callable[[Endpoint, SessionOptions], SourceSession]
     check_plan: Callable[[Address], Sequence[CheckStep]]
-    needs_login: bool
+    accepts_tokens: bool
     max_bytes_per_minute: int
     default_port: int = 0
     api_paths: tuple[str, ...] = ()

@@ -201,7 +201,6 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
                 secrets=program.secrets,
                 environment={},
                 prompt=_leave_empty,
-                allows_anonymous=True,
             )
             if config.lacks_login:
                 window.sign_in(config)

@@ -10,8 +10,11 @@ from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import WAITING, Secrets
 from helios_desktop.core.journal.files import CancelledError, RecordingError
+from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.observation import Diagnosis, Observation
 from helios_desktop.core.monitor.fleet import OpenCluster, is_same_cluster
 from helios_desktop.core.monitor.logged_past import with_logged_past
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import saved_journal
 from helios_desktop.core.recordings.given_files import as_recording, only_recording
 from helios_desktop.core.sources.source import FilesError
@@ -119,8 +122,23 @@ class WindowHost:
                 if config.past is not None and is_same_cluster(opened.config, config):
                     await fleet.close(opened)
             self.window.panels.charts.range.show_everything()
-        self.show(await fleet.open(config))
+        opened = await fleet.open(config)
+        self.show(opened)
+        if config.credentials.is_anonymous and opened.monitor is not None:
+            self._ask_if_login_is_required(opened.monitor)
         return None
+
+    def _ask_if_login_is_required(self, monitor: Monitor) -> None:
+        """Open the dialog if the first attempt to connect without credentials is refused."""
+
+        def check(_observation: Observation, _events: tuple[Event, ...]) -> None:
+            connections = [observer.connection for observer in monitor.state.observers.values()]
+            if any(connection.attempt or connection.opened_ns for connection in connections):
+                stop()
+                if any(connection.diagnosis is Diagnosis.LOGIN_REQUIRED for connection in connections):
+                    self.window.sign_in(monitor.config)
+
+        stop = monitor.listen(check)
 
     async def open_recording(self, *paths: Path) -> str | None:
         """Show a recording, or logs. Return a message if that fails, or if the recording is incomplete."""

@@ -17,6 +17,7 @@ from helios_desktop.core.monitor.connection_check import check_plan
 from helios_desktop.core.sources.check_results import CheckResult, CheckStep, Outcome, step_name
 from helios_desktop.core.sources.net.address import Address
 from helios_desktop.core.sources.net.tls import client_certificate
+from helios_desktop.core.sources.registry import accepts_tokens
 from helios_desktop.qt.connect.certificate_files import day_text
 
 _PHRASES: Final = {
@@ -238,16 +239,11 @@ def _failed(check: ClusterCheck, now_ns: int) -> CheckSummary:
     field = "jump_host" if is_at_jump_host else _field_of(failure, address)
     title = "Jump host does not respond" if is_at_jump_host else _short_title(failure, title)
     summary = CheckSummary(title, detail, Outcome.FAILED, advice=_advice(failure), field=field)
-    if summary.field in {"username", "password"} and not (config.credentials.has_login or config.credentials.token):
+    if summary.field in {"username", "password"} and config.credentials.is_anonymous:
         if failure.cause is Cause.BAD_CREDENTIALS:
-            advice = "Enter the username and the password of an etcd user."
-            return replace(
-                summary,
-                title="Login required",
-                detail="etcd has authentication enabled.",
-                advice=advice,
-                field="username",
-            )
+            user = "an administrator, or a token" if accepts_tokens(config.addresses) else "an etcd user"
+            detail, advice = "Authentication is enabled there.", f"Enter the username and the password of {user}."
+            return replace(summary, title="Login required", detail=detail, advice=advice, field="username")
     elif summary.field == "password" and not config.credentials.has_login:
         return replace(summary, field="token")
     if failure.cause is not Cause.TLS:

@@ -11,7 +11,6 @@ from PySide6.QtWidgets import QHBoxLayout, QPushButton, QScrollArea, QStackedLay
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
-from helios_desktop.core.sources.registry import needs_login
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
 from helios_desktop.qt.connect.choices import GATEWAY, LOGS, SSH, DialogChoice
@@ -176,9 +175,7 @@ class ConnectDialog(ModalDialog):
         if config is None:
             return
         credentials = config.credentials
-        if needs_login(config.addresses) and not (credentials.username or credentials.token):
-            self.form.show_error("username", "Enter a username or a token.")
-        elif self._only_saves and credentials.username and not credentials.password:
+        if self._only_saves and credentials.username and not credentials.password:
             sentence = "To test the connection, enter the password or a token. The saved one is not used here."
             self.form.show_error("password", sentence)
         else:
@@ -186,14 +183,10 @@ class ConnectDialog(ModalDialog):
 
     def _config(self, saved_cluster: SavedCluster) -> ClusterConfig | None:
         """Return the configuration that was entered; None if there is a mistake, which is then shown."""
-        credentials = self.form.credentials()
         try:
-            return make_config(saved_cluster, credentials)
+            return make_config(saved_cluster, self.form.credentials())
         except TargetError as error:
-            if error.field == "plain_text" and not (self._only_saves or credentials.username or credentials.token):
-                self.form.show_error("username", "Enter a username or a token.")
-            else:
-                self.form.show_error(error.field, str(error))
+            self.form.show_error(error.field, str(error))
             return None
 
     def _saved_cluster(self) -> SavedCluster:

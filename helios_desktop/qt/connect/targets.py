@@ -16,7 +16,6 @@ from helios_desktop.core.sources.address_parser import parse_addresses, parse_se
 from helios_desktop.core.sources.net.address import Address, AddressError, jump_hosts_text, parse_jump_hosts, short_name
 from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.tls import Tls, TrustError
-from helios_desktop.core.sources.registry import needs_login
 
 Field = Literal["address", "jump_host", "files", "server_name", "plain_text", "token"]
 
@@ -54,8 +53,7 @@ def make_config(saved_cluster: SavedCluster, credentials: Credentials) -> Cluste
         jump_hosts = parse_jump_hosts(saved_cluster.jump_host)
     except AddressError as error:
         raise TargetError("jump_host", str(error)) from None
-    sends_secrets = needs_login(addresses) or credentials.has_login
-    for address in addresses if sends_secrets else ():
+    for address in () if credentials.is_anonymous else addresses:
         if not (address.is_encrypted or address.is_loopback or saved_cluster.allows_plain_text):
             raise TargetError("plain_text", plain_text_warning(address.host))
     token = credentials.token

@@ -37,7 +37,6 @@ class User:
         self.environment: dict[str, str] = {}
         self.questions: list[str] = []
         self.has_terminal = True
-        self.allows_anonymous = False
 
     async def answer(self, question: Question) -> str | None:
         """Answer a prompt."""
@@ -53,7 +52,6 @@ class User:
             secrets=self.secrets,
             environment=self.environment,
             prompt=prompt,
-            allows_anonymous=self.allows_anonymous,
         )
 
     async def refusal(self, name: str = "", **options: Any) -> ResolveError:
@@ -162,15 +160,11 @@ async def test_token_and_password_together(user: User) -> None:
 
 
 async def test_anonymous_target_needs_no_password_but_a_username_does(user: User) -> None:
-    user.allows_anonymous = True
     assert (await user.find("localhost:8080")).credentials == Credentials()
     assert (await user.find("localhost:8080", username="ops")).credentials.password == "typed"
 
 
 async def test_missing_username_or_password_is_a_usage_error(user: User) -> None:
-    nameless = await user.refusal("localhost:8080")
-    assert isinstance(nameless, InvalidSourceError)
-    assert "--user" in str(nameless)
     user.has_terminal = False
     silent = await user.refusal("localhost:8080", username="ops")
     assert isinstance(silent, InvalidSourceError)
@@ -214,6 +208,9 @@ async def test_unencrypted_secret_needs_permission(user: User, monkeypatch: pyte
     assert isinstance(refusal, InvalidSourceError)
     assert "--allow-plain-text" in str(refusal)
     assert user.questions == []
+    assert (await user.find(url)).credentials.is_anonymous
+    user.environment["HELIOS_TOKEN"] = "t1"
+    assert "--allow-plain-text" in str(await user.refusal(url))
     assert (await user.find(url, username="ops", allows_plain_text=True)).allows_plain_text
     user.saved_clusters.save(
         SavedCluster(id="lab", name="Lab", addresses=(url,), username="ops", allows_plain_text=True)

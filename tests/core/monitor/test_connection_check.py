@@ -236,8 +236,8 @@ async def test_expired_jwt_is_a_warning(gateway: RealGateway) -> None:
 
 async def test_missing_credentials_are_reported(gateway: RealGateway) -> None:
     results = await checked(gateway.url, Credentials())
-    assert outcomes(results) == ".sFsssss"
-    assert "No username or token given" in results[CheckStep.LOGIN].text
+    assert outcomes(results) == ".s.Fssss"
+    assert "requires a login" in results[CheckStep.SOCKET].text
 
 
 async def test_clock_skew_is_a_warning(gateway: RealGateway) -> None:

@@ -97,11 +97,6 @@ async def test_a_wrong_address_is_shown_below_the_field(asked: Asked, address: s
     assert await asked.is_open_with("address", words)
 
 
-async def test_username_or_token_is_required(asked: Asked) -> None:
-    asked.fill("localhost:8080", username=" ")
-    assert await asked.is_open_with("username", "Enter a username")
-
-
 async def test_a_token_signs_in_without_a_user_name(asked: Asked) -> None:
     asked.fill("localhost:8080", username="")
     asked.dialog.form.password.clear()

@@ -53,7 +53,7 @@ ETCD: Final = MemberSource(
     wording=Wording(address="Client URL"),
     open_session=_open_session,
     check_plan=_check_plan,
-    needs_login=False,
+    accepts_tokens=False,
     max_bytes_per_minute=2_000_000,  # a member in an incident adds a tenth of that
     default_port=DEFAULT_PORT,
     ssh_check_steps=_ssh_check_steps,

@@ -4,10 +4,10 @@ A session is given a token, a user who can log in, or both. With a login, a new 
 expires: with the refresh token if the gateway has issued one, otherwise with the password.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
-from helios_desktop.core.model.observation import Cause
+from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.sources.helios.connection_io import CancelLogin, LogIn, Refresh
 from helios_desktop.core.sources.helios.rest import LoginAnswer, login_paths, token_expiry_s
@@ -75,6 +75,14 @@ class Tokens:
         renew_before_s = min(RENEW_BEFORE_EXPIRY_S, life_s * RENEW_BEFORE_EXPIRY_SHARE)
         self._expires_soon_ns = self.expires_ns - int(renew_before_s * NS)
         self.renew_ns = max(self._expires_soon_ns, now_ns + int(MIN_RENEWAL_INTERVAL_S * NS))
+
+    def explain_refusal(self, failure: Failure, now_ns: int) -> Failure:
+        """Return why the gateway has refused a request with the present token."""
+        if not self.token and self._has_login:
+            return Failure(Cause.NOT_FOUND, "the server requires a token, but has no login at the usual paths")
+        has_expired = self.expires_ns is not None and self.expires_ns <= now_ns
+        refused = Diagnosis.TOKEN_EXPIRED if has_expired else Diagnosis.TOKEN_REFUSED
+        return replace(failure, diagnosis=failure.diagnosis or (refused if self.token else Diagnosis.LOGIN_REQUIRED))
 
     def clear(self) -> None:
         """Forget the rejected token, so that the next one comes from a login."""

@@ -181,6 +181,7 @@ class GatewayClient:
         return await self._http.open_socket(
             socket_url(self._address, self._node, since),
             REQUEST_TIMEOUT_S,
+            has_secret=bool(token),
             protocols=self._protocols,
             headers=_authorization(token),
             timeout=aiohttp.ClientWSTimeout(ws_close=CLOSE_TIMEOUT_S),

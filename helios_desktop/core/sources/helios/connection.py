@@ -249,6 +249,8 @@ class Connection:
         elif self.phase is Phase.AUTHENTICATING and self._tokens.needs_login(now_ns):
             if failure.cause is Cause.BAD_CREDENTIALS:
                 self._reject(failure, now_ns)
+            elif failure.cause is Cause.NOT_FOUND and not self._authenticator.path:
+                self._enter_connecting(Cause.NONE)  # the server may have no authentication at all
             else:
                 self._handle_failure(failure, now_ns)
         else:
@@ -425,6 +427,8 @@ class Connection:
     # Failures: log in again, retry later, or stop until the user has changed something
 
     def _handle_failure(self, failure: Failure, now_ns: int) -> None:
+        if failure.cause is Cause.BAD_CREDENTIALS:
+            failure = self._tokens.explain_refusal(failure, now_ns)
         cause = failure.cause
         is_token_rejected = cause in TOKEN_REJECTED and self._has_login
         if is_token_rejected or (cause is Cause.REVOKED and self._has_login):

@@ -185,7 +185,7 @@ class HeliosSession:
             token=endpoint.credentials.token,
             has_login=endpoint.credentials.has_login,
             opaque_token_life_s=endpoint.opaque_token_life_s,
-            may_send_secrets=endpoint.may_send_secrets,
+            may_send_secrets=endpoint.may_send_secrets or endpoint.credentials.is_anonymous,
             login_path=endpoint.login_path,
             epoch=options.epoch,
         )
@@ -350,7 +350,10 @@ class HeliosSession:
                     token = await gateway.refresh(refresh_token)
         except CallError as error:
             cause, detail = error.failure.cause, error.failure.detail
-            _log.warning("%s: cannot log in (cause: %s) %s", self._name, cause, detail)
+            # The next path is tried after a 404, and the password after a refresh.
+            is_final = isinstance(request, LogIn) and cause is not Cause.NOT_FOUND
+            level, what = (logging.WARNING, "cannot log in") if is_final else (logging.DEBUG, "got no token")
+            _log.log(level, "%s: %s (cause: %s) %s", self._name, what, cause, detail)
             self._add_input(LoginFailed(request.number, error.failure))
         else:
             _log.info("%s: authentication succeeded", self._name)

@@ -41,6 +41,11 @@ class Credentials:
         """Return whether the user can log in. An empty password counts, since the Go gateway accepts it."""
         return bool(self.username)
 
+    @property
+    def is_anonymous(self) -> bool:
+        """Return whether there is no secret to send. The server may need none."""
+        return not (self.username or self.token)
+
 
 class RefusedPasswords:
     """Prevents repeated logins with a refused password, because these lock the account.

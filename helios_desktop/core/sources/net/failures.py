@@ -17,6 +17,7 @@ _BYPASS: Final = (
     "If a proxy wants its own login, such as single sign-on, use an address or a tunnel that bypasses it, or ask its "
     "administrator for an exception."
 )
+_SIGN_IN_AGAIN: Final = "Use a new token, or sign in with a username and a password."
 _IF_TUNNEL: Final = "If the port is a tunnel, check both of its ends."
 MORE_SESSIONS: Final = "Raise MaxSessions in its sshd_config, then reconnect: this program needs up to 4 sessions."
 
@@ -198,18 +199,23 @@ _MEMBER_MESSAGES: Final = {
     ),
 }
 """These messages replace the messages above for the members of etcd."""
-_ON_THE_WAY: Final = {
+_DIAGNOSED: Final = {
     Diagnosis.FORWARDED_PORT: _Texts(
         "No connection through the tunnel or forwarded port",
         "Check that the tunnel still works, and then that the {server} is running.",
     ),
+    Diagnosis.LOGIN_REQUIRED: _Texts(
+        "The {server} requires a login", "Sign in with a username (--user) or a token (HELIOS_TOKEN)."
+    ),
+    Diagnosis.TOKEN_EXPIRED: _Texts("The token has expired", _SIGN_IN_AGAIN),
+    Diagnosis.TOKEN_REFUSED: _Texts("The token was refused", _SIGN_IN_AGAIN, "it is wrong, or has expired"),
     Diagnosis.LOGIN_INTERCEPTED: _Texts("A proxy or web server refused the login", _BYPASS),
     Diagnosis.BAD_GATEWAY: _Texts(
         "A proxy on the way cannot reach the {server}", "Check the proxy's log, and that the {server} is running."
     ),
     Diagnosis.SSH_SESSION_LIMIT: _Texts("SSH works, but sshd allows too few sessions", MORE_SESSIONS),
 }
-"""These messages replace the message for the cause, which would blame the server or the login."""
+"""These messages replace the message for the cause, which would be vague, or blame the wrong party."""
 _RENEWAL: Final = "The new file is used without a restart."
 _RENEWAL_ON_NODE: Final = "Renew it on the node. The new one is used immediately."
 _CLOCK: Final = "Check the clock of this machine, and of the one that issued the certificate."
@@ -339,7 +345,7 @@ def explain(cause: Cause, detail: str, server: str = SERVER, diagnosis: Diagnosi
     server: what the connection was for, as a noun
     The detail of `TOO_MANY_LOGINS` is the time to wait, like "40 s".
     """
-    texts = _ON_THE_WAY.get(diagnosis) or (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
+    texts = _DIAGNOSED.get(diagnosis) or (_MESSAGES | _MEMBER_MESSAGES if server == MEMBER else _MESSAGES)[cause]
     next_step = _NEXT_STEPS.get(diagnosis, texts.next_step).format(server=server)
     title, reason = texts.title.format(server=server), texts.reason.format(server=server)
     title = title[:1].upper() + title[1:]

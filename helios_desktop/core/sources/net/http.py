@@ -94,12 +94,14 @@ class HttpClient:
         ):
             yield reply
 
-    async def open_socket(self, url: str, timeout_s: float, **options: Any) -> aiohttp.ClientWebSocketResponse:
+    async def open_socket(
+        self, url: str, timeout_s: float, *, has_secret: bool, **options: Any
+    ) -> aiohttp.ClientWebSocketResponse:
         """Open a WebSocket of this server with these options of aiohttp. Raises `CallError`.
 
         aiohttp follows a redirect here, unless one of the `middlewares` rejects it.
         """
-        async with self._route(timeout_s, has_secret=True) as (session, route):
+        async with self._route(timeout_s, has_secret=has_secret) as (session, route):
             opened: aiohttp.ClientWebSocketResponse = await session.ws_connect(url, **route, **options)
             return opened
 

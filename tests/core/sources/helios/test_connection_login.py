@@ -74,11 +74,13 @@ def test_missing_login_path_is_followed_by_the_next_one() -> None:
     assert bench.lose(Cause.BAD_CREDENTIALS) == [LogIn(3, LOGIN_PATHS[1])]
 
 
-def test_gateway_without_login_path_is_a_wrong_address() -> None:
+@pytest.mark.parametrize("refusal", [Cause.NOT_FOUND, Cause.BAD_CREDENTIALS])
+def test_gateway_without_login_path_is_tried_without_a_token(refusal: Cause) -> None:
     bench = ConnectionBench()
     bench.give(Connect())
     bench.give(LoginFailed(1, Failure(Cause.NOT_FOUND)))
-    assert bench.give(LoginFailed(2, Failure(Cause.NOT_FOUND))) == []
+    assert bench.give(LoginFailed(2, Failure(Cause.NOT_FOUND))) == [OpenSocket(1, "")]
+    assert bench.lose(refusal) == []
     assert (bench.last.phase, bench.last.cause) == (Phase.REJECTED, Cause.NOT_FOUND)
 
 
