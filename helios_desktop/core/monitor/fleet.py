@@ -228,10 +228,11 @@ class Fleet:
 
 
 def is_same_cluster(config: ClusterConfig, other: ClusterConfig) -> bool:
-    """Return whether both are the same saved cluster, or have the same gateways if at most one of them is saved."""
+    """Return whether both have the same journal, or the same gateways if at most one of them is saved."""
     if config.saved_id and other.saved_id:
         return config.saved_id == other.saved_id
-    return set(config.addresses) == set(other.addresses)
+    has_same_journal = not (config.saved_id or other.saved_id) and config.address == other.address
+    return has_same_journal or set(config.addresses) == set(other.addresses)
 
 
 def _has_same_settings(config: ClusterConfig, other: ClusterConfig) -> bool:

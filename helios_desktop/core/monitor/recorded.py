@@ -1,6 +1,7 @@
 """Watches a cluster and records it into its journal, as the window and the gateway do."""
 
 import asyncio
+import os
 import random
 import time
 from collections.abc import Callable
@@ -112,7 +113,7 @@ def saved_journal(saved_id: str, folder: Path) -> Path:
 
 
 def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
-    """Return the journal of a cluster: named by the id of a saved cluster, otherwise by all its addresses.
+    """Return the journal of a cluster: named by the id of a saved cluster, otherwise by its first address.
 
     Each start of the demo is another cluster, so its journal is named by the present time.
     """
@@ -121,8 +122,9 @@ def journal_of(config: ClusterConfig, folder: Path, now_ns: int = 0) -> Path:
     if _is_own_demo(config):
         start = time.strftime("%Y%m%d-%H%M%S", time.localtime(now_ns // NS))
         return journal_path(f"{DEMO}-{start}-{config.address.port}", folder)
-    addresses = (f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in config.addresses)
-    return journal_path("+".join(addresses), folder)
+    names = [f"{address.scheme}-{address.host}-{address.port}{address.path}" for address in config.addresses]
+    earlier = journal_path("+".join(names), folder)  # as 0.3.0 named it
+    return earlier if os.path.lexists(earlier) else journal_path(names[0], folder)
 
 
 def notification_log_of(config: ClusterConfig, folder: Path) -> Path | None:

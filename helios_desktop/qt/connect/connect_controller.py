@@ -185,11 +185,7 @@ class ConnectController:
                 self._list_saved_clusters()
         except (AddressError, TargetError, SavedClusterError) as error:
             return str(error)
-        before = self._host.shown
-        sentence = await self._host.connect(extended)
-        if before is not None and before is not self._host.shown:
-            await self._host.close(before)
-        return sentence
+        return await self._host.connect(extended)
 
     async def _open_each(self, saved_clusters: Sequence[SavedCluster]) -> str | None:
         sentences = [await self._open(saved_cluster) for saved_cluster in saved_clusters]
