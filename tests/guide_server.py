@@ -1,6 +1,7 @@
 """A gateway that knows only the WebSocket guide. It shares no code with ours, and pushes what a test gives it."""
 
 import asyncio
+import json
 import secrets
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -38,6 +39,11 @@ EXAMPLES: Final[dict[str, dict[str, Any]]] = {
 """The `data` of the guide's examples."""
 
 
+def message_text(message_type: str, data: object, indent: int | None = None) -> str:
+    """Return a message as JSON."""
+    return json.dumps({"type": message_type, "timestamp": TIMESTAMP, "data": data}, indent=indent)
+
+
 class GuideServer:
     """Sends the status to each new socket and then regularly, and nothing else by itself.
 
@@ -45,6 +51,8 @@ class GuideServer:
     expires_s:     the `exp` of the tokens that it issues, in seconds since the epoch; None for opaque tokens
     sockets:       the open ones, by their token
     subscriptions: the `data` of each `subscribe`, with the token of its socket
+    has_login:     False for a server without any authentication
+    is_running:    False between `stop` and the next start
     """
 
     def __init__(self) -> None:
@@ -54,12 +62,24 @@ class GuideServer:
         self.tokens: list[str] = []
         self.sockets: dict[str, web.WebSocketResponse] = {}
         self.subscriptions: list[tuple[str, dict[str, bool]]] = []
+        self.has_login = True
+        self.is_running = True
 
     async def push(self, message_type: str, data: object) -> None:
-        """Send a message to all open sockets."""
-        message = {"type": message_type, "timestamp": TIMESTAMP, "data": data}
-        sends = (socket.send_json(message) for socket in self.sockets.values())
+        """Send a message to all open sockets, unless its type is turned off."""
+        wanted = self.subscriptions[-1][1] if self.subscriptions else {}
+        if wanted.get(message_type, wanted.get(f"{message_type}s", True)):
+            await self.send(message_text(message_type, data))
+
+    async def send(self, frame: str) -> None:
+        """Send a text frame to all open sockets."""
+        sends = (socket.send_str(frame) for socket in self.sockets.values())
         await asyncio.gather(*sends, return_exceptions=True)  # a socket may be closing
+
+    async def stop(self) -> None:
+        """Close all sockets, and refuse new ones until `is_running` is set again."""
+        self.is_running = False
+        await asyncio.gather(*(socket.close() for socket in self.sockets.values()))
 
     async def repeat_status(self) -> None:
         """Send the status until cancelled. The guide's period of 5 s would leave a busy machine little room."""
@@ -69,6 +89,8 @@ class GuideServer:
 
     async def log_in(self, request: web.Request) -> web.Response:
         """Handle `POST /api/auth/login`."""
+        if not self.has_login:
+            raise web.HTTPNotFound
         if await request.json() != {"username": USERNAME, "password": PASSWORD}:
             raise web.HTTPUnauthorized
         token = secrets.token_hex(32)
@@ -78,7 +100,9 @@ class GuideServer:
     async def stream(self, request: web.Request) -> web.WebSocketResponse:
         """Handle `GET /ws/cluster`."""
         token = request.query.get("token") or request.headers.get("Authorization", "").removeprefix("Bearer ")
-        if token not in self.tokens:
+        if not self.is_running:
+            raise web.HTTPServiceUnavailable
+        if self.has_login and token not in self.tokens:
             raise web.HTTPUnauthorized
         offered = request.headers.get("Sec-WebSocket-Protocol", "").split(",")
         socket = web.WebSocketResponse(protocols=offered[:1])  # as `ws` of Node.js does
@@ -110,4 +134,4 @@ async def guide_server() -> AsyncIterator[GuideServer]:
             yield guide
         finally:
             statuses.cancel()
-            await asyncio.gather(*(socket.close() for socket in guide.sockets.values()))
+            await guide.stop()

@@ -179,7 +179,8 @@ def _headline(moment: Moment, width: int, *, is_paused: bool, is_tall: bool) -> 
     if moment.first_ns is not None:
         status = f"Until {date_text(moment.now_ns, None)}", quiet
     clock = line(status, (f"  {time_text(moment.now_ns, None, with_zone=is_tall)}", quiet))
-    detail = line(moment.names.shorten(health.detail))
+    unread = moment.state.not_understood_text
+    detail = line(moment.names.shorten(health.detail), f" {unread}." if unread else "")
     first = wrapped(detail, inner - clock.cell_length - 4)[0]
     rest = _at_most(2, line(detail.plain[len(first) :].lstrip()), inner, "  ")
     rows = [spread(title, cluster, inner), spread(line("  ", first), clock, inner), *rest]

@@ -50,7 +50,6 @@ from helios_desktop.core.model.observation import (
     connection_change,
 )
 from helios_desktop.core.model.report import MemberReport, Sourced, safe_name
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.reader import Reading
 from helios_desktop.core.sources.registry import SOURCES
 
@@ -178,7 +177,7 @@ def _deduplicate(update: _Update) -> tuple[list[Event], list[Event], str]:
 
 def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, list[Event]]:
     """Update the view, if the observation may have changed it. `state` already has the new observer."""
-    old, before, after, _reading, _change, observation = update
+    old, before, after, reading, _change, observation = update
     events: list[Event] = []
     if update.has_new_status:
         state = _identify_members(state, after.report)
@@ -188,7 +187,7 @@ def _update_view(state: ClusterState, update: _Update) -> tuple[ClusterState, li
         state.members is not old.members
         or before.connection.phase is not after.connection.phase
         or before.connection.cause is not after.connection.cause
-        or before.traffic.topics[Topic.STATUS].requested is not after.traffic.topics[Topic.STATUS].requested
+        or (reading.topics is not None and bool(state.off_spans))
         or (before.connection.is_catching_up and not after.connection.is_catching_up)
     )
     if after.report is not before.report:

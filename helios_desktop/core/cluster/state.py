@@ -13,7 +13,7 @@ from typing import Final
 from msgspec import Struct
 
 from helios_desktop.core.model.event import Event, Gap
-from helios_desktop.core.model.formatting import age_text
+from helios_desktop.core.model.formatting import age_text, count_text
 from helios_desktop.core.model.health import ClusterHealth, Reachability
 from helios_desktop.core.model.incident import Incident, Outage, Span
 from helios_desktop.core.model.messages import Snapshot, Stats, UptimeHistory
@@ -139,6 +139,11 @@ class Traffic(Struct, frozen=True, gc=False):
     """The round trip time of the last ping."""
     clock_offset_ns: int | None = None
     """How far the server's clock was at least ahead at that ping; negative if behind, 0 if within the round trip."""
+
+    @property
+    def not_understood(self) -> int:
+        """The messages and responses that were malformed, had an unknown type, or could be decoded only in part."""
+        return self.malformed + self.counters.unknown + self.counters.partly_parsed
 
 
 class Freshness(Struct, frozen=True, gc=False):
@@ -424,6 +429,12 @@ class ClusterState(Struct, frozen=True, gc=False):
         return next(
             (observer.capabilities.role_text(role) for observer in self.observers.values() if observer.node), role.value
         )
+
+    @property
+    def not_understood_text(self) -> str:
+        """`3 messages not understood`, of all servers; "" if there were none."""
+        count = sum(observer.traffic.not_understood for observer in self.observers.values())
+        return f"{count_text(count, 'message')} not understood" if count else ""
 
     @property
     def is_simulated(self) -> bool:

@@ -13,7 +13,7 @@ from msgspec.structs import replace
 from helios_desktop.core.cluster.headline import find_blind_spot, sum_up, sum_up_connections
 from helios_desktop.core.cluster.health.data_loss import confirm_data_losses, has_cluster_term_fallen, suspect_data_loss
 from helios_desktop.core.cluster.health.evidence import Evidence
-from helios_desktop.core.cluster.health.leader import Leadership, find_leadership
+from helios_desktop.core.cluster.health.leader import Leadership, election_time_ns, find_leadership
 from helios_desktop.core.cluster.health.members import after_member_list, forget_old_changes, with_change
 from helios_desktop.core.cluster.health.nodes import collect_nodes
 from helios_desktop.core.cluster.health.proved import look_back, proved_outages
@@ -94,7 +94,7 @@ def after_report(state: ClusterState, before: ObserverState, after: ObserverStat
         is_due or state.members is not members or _shape(before) != _shape(after)
     ):
         return state, events
-    state, found = update_view(state, observation)
+    state, found = update_view(state, observation, old.last_report)
     return state, events + found
 
 
@@ -160,8 +160,8 @@ def end_hindsight(state: ClusterState) -> ClusterState:
     )
 
 
-def update_view(state: ClusterState, observation: Observation) -> Step:
-    """Compute the view from the reports that are valid now."""
+def update_view(state: ClusterState, observation: Observation, previous: Observation | None = None) -> Step:
+    """Compute the view from the reports that are valid now. `previous` is the report that `observation` replaces."""
     if (unknown := health_without_status(state)) is not None:
         return _without_status(state, unknown), []
     before, state = state, _with_blind_spans(state)
@@ -194,7 +194,7 @@ def update_view(state: ClusterState, observation: Observation) -> Step:
     health = _health(facts, _merged(findings))
     role_spans = update_role_spans(state.role_spans, health, state.nodes, state.now_ns)
     state = replace(state, health=health, role_spans=role_spans)
-    events = [*_leader_events(before, state, observation), *_member_events(before, state, observation)]
+    events = [*_leader_events(before, state, observation, previous), *_member_events(before, state, observation)]
     if is_tick:
         state, found = update_incidents(state, facts, findings, observation)
         events += found
@@ -320,12 +320,12 @@ def _health(facts: Facts, findings: list[Finding]) -> ClusterHealth:
         level,
         headline,
         detail,
-        _level_since_ns(state, level, findings),
+        _level_since_ns(state, level, findings, is_partial=is_partial),
         facts.writes.writes,
         facts.writes.text,
         leadership.exists,
         leadership.leader,
-        None if leadership.leader is None else state.leaderships[-1].elected_ns,
+        None if leadership.leader is None else election_time_ns(state, state.leaderships[-1]),
         leadership.term,
         Votes(left, len(voters), evidence.quorum),
         tolerance,
@@ -356,9 +356,9 @@ def _with_label(member: MemberHealth, findings: Sequence[Finding]) -> MemberHeal
     return member
 
 
-def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Finding]) -> int | None:
+def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Finding], *, is_partial: bool) -> int | None:
     """Return since when the cluster has had this level. An outage, however short, ends the time that was healthy."""
-    since_ns = state.health.since_ns if level is state.health.level else None
+    since_ns = state.health.since_ns if (level, is_partial) == (state.health.level, state.health.is_partial) else None
     if level is Health.HEALTHY:
         return max(since_ns or state.now_ns, (state.outages[-1].ended_ns or 0) if state.outages else 0)
     if since_ns is None and level is not Health.UNKNOWN:
@@ -369,7 +369,9 @@ def _level_since_ns(state: ClusterState, level: Health, findings: Sequence[Findi
 # --- Events -----------------------------------------------------------------------------------------------------------
 
 
-def _leader_events(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:
+def _leader_events(
+    before: ClusterState, after: ClusterState, observation: Observation, previous: Observation | None
+) -> Iterator[Event]:
     old = next(reversed(before.leaderships), None)
     outage = after.outages[-1] if after.outages and after.outages[-1:] != before.outages[-1:] else None
     began_ns = outage.began_ns[0] if outage is not None and outage.is_begin_seen else None
@@ -392,8 +394,11 @@ def _leader_events(before: ClusterState, after: ClusterState, observation: Obser
             status.after_ns for status in statuses if (status.term or 0) < (new.term or 0) or status.has_leader is False
         ]
         body = LeaderChange(None if old is None else old.leader, new.leader, new.term)
-        event = inferred("leader_change", new.leader, body, observation, None)
-        yield replace(event, after_ns=max(earlier, default=None) if known and known.node == new.leader else began_ns)
+        event = inferred("leader_change", new.leader, body, observation, previous)
+        earliest_ns = max(earlier, default=None)
+        if not (known and known.node == new.leader):
+            earliest_ns = began_ns or (None if old is None else earliest_ns)
+        yield replace(event, after_ns=earliest_ns)
 
 
 def _member_events(before: ClusterState, after: ClusterState, observation: Observation) -> Iterator[Event]:

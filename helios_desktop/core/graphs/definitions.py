@@ -36,7 +36,7 @@ from helios_desktop.core.model.formatting import (
     share_text,
     short_count_text,
 )
-from helios_desktop.core.model.messages import MEAN_OBSERVATIONS, Metric
+from helios_desktop.core.model.messages import Metric
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 
@@ -332,8 +332,8 @@ def _metric(kind: SeriesKind, name: str, metric: Metric | None) -> GraphDefiniti
     quantity, explanation, caption = COUNTS, help_text, help_text
     valid_s = FRESH_S
     if kind == "mean":
-        quantity, valid_s = _BY_SUFFIX.get(name.rpartition("_")[2], COUNTS), MEAN_VALID_S
-        caption = f"Mean of the latest observations, at most {MEAN_OBSERVATIONS}"
+        quantity, valid_s = _BY_SUFFIX.get(name.partition("{")[0].rpartition("_")[2], COUNTS), MEAN_VALID_S
+        caption = "Mean of the latest observations"
         explanation = f"{help_text}\n{caption}.".strip()
     elif metric is not None and metric.is_distribution:
         # Under its own name, the rate of a histogram of durations would read like a duration.

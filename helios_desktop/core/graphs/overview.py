@@ -11,11 +11,12 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.graphs.definitions import METRIC, GraphDefinition
 from helios_desktop.core.graphs.graph import VisibleData, whose_text
 from helios_desktop.core.graphs.samples import Array, growth, joined, part_of
-from helios_desktop.core.model.formatting import amount_text, rate_text, short_count_text, two_digits
+from helios_desktop.core.model.formatting import amount_text, rate_text, rough_age_text, short_count_text, two_digits
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 
 COLUMNS: Final = 60
+_MEAN: Final = f"{METRIC}mean:"
 _LONGEST_VALUE: Final = 1e6
 _RATE_S: Final = 20.0
 """A rate is the mean of this period, so that it is steady enough to read."""
@@ -24,8 +25,8 @@ _RATE_S: Final = 20.0
 class GraphOverview(NamedTuple):
     """What a row shows.
 
-    value:  "" if there is no present one
-    note:   the rate of a counter, or what the value is, such as `on node2`
+    value:  "" if there is none in the visible range
+    note:   the rate of a counter, or what the value is, such as `on node2`; the age of a value that `is_old`
     course: the highest value in each of `COLUMNS` parts of the visible range; NaN if there is none
     """
 
@@ -33,6 +34,7 @@ class GraphOverview(NamedTuple):
     note: str
     course: Array
     is_off: bool
+    is_old: bool = False
 
 
 def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collection[SeriesKey]) -> GraphOverview:
@@ -43,6 +45,7 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
     is_rare = math.isinf(valid_s)  # it has a value only when something happens
     is_off = definition.topic is not None and off_since_ns(data.state, definition.topic) is not None
     latest: list[tuple[float, str, str]] = []
+    old: list[tuple[float, float]] = []
     for line in (line for line in definition.lines(keys, data.state) if not line.key.is_bound):
         samples = joined(
             [
@@ -58,19 +61,31 @@ def graph_overview(definition: GraphDefinition, data: VisibleData, keys: Collect
         if (value := _present(samples, now_s, valid_s)) is not None and not is_unknown:
             rates = drawn.values[drawn.times_s > now_s - _RATE_S] if line.key.kind == "counter" else ()
             latest.append((value, f"+{rate_text(two_digits(float(np.mean(rates))))}" if len(rates) else "", line.name))
-    if not latest or is_off:
+        elif len(samples.times_s):
+            old.append((float(samples.times_s[-1]), float(samples.values[-1])))
+    if is_off or not (latest or old):
         return GraphOverview("", "", course, is_off)
+    if not latest:
+        at_s, value = max(old)
+        age = rough_age_text(round((now_s - at_s) * NS))
+        return GraphOverview(_value_text(definition, value), f"{age} ago", course, is_off, is_old=True)
     value, note, name = max(latest)
     whose = whose_text(short_names(data.state.members).of(name), [found[0] for found in latest])
     is_highest = len(latest) > 1
-    if definition.key.startswith(f"{METRIC}mean:"):
-        text, note = definition.value_text(value), "mean"
+    if definition.key.startswith(_MEAN):
+        note = "mean"
     elif definition.key.startswith(METRIC):
         is_highest = value != min(latest)[0]
-        text = amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
-    else:
-        text, note = definition.value_text(value), "last" if is_rare else note
-    return GraphOverview(text, note or (whose if is_highest else ""), course, is_off)
+    elif is_rare:
+        note = "last"
+    return GraphOverview(_value_text(definition, value), note or (whose if is_highest else ""), course, is_off)
+
+
+def _value_text(definition: GraphDefinition, value: float) -> str:
+    """Return a value as the list shows it. That of a counter is its total, and not the rate that its graph has."""
+    if definition.key.startswith(METRIC) and not definition.key.startswith(_MEAN):
+        return amount_text(value) if abs(value) < _LONGEST_VALUE else short_count_text(value)
+    return definition.value_text(value)
 
 
 def _present(samples: Sampled, now_s: float, valid_s: float) -> float | None:

@@ -4,6 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 
 from helios_desktop.core.model.event import (
+    BY_THEN,
     ConnectionEvent,
     Event,
     Gap,
@@ -40,12 +41,14 @@ class ChangeLine(NamedTuple):
     """A change below a row of the timeline, and how many times it was repeated at once.
 
     number: that of its event; negative for a moment of an incident that has no event
+    is_exact: False if its time is not known to a fraction of a second
     """
 
     number: int
     at_ns: int
     text: str
     times: int = 1
+    is_exact: bool = True
 
     @property
     def counted_text(self) -> str:
@@ -56,6 +59,8 @@ class ChangeLine(NamedTuple):
 def change_text(event: Event, subject: str) -> tuple[str, str]:
     """Return what happened to `subject`, and the rest of the sentence, without a full stop."""
     what, more = _words(event, subject)
+    if event.follows_gap:
+        more = f"{more} {BY_THEN}"
     return one_line(what), one_line(more)
 
 
@@ -68,7 +73,7 @@ def _words(event: Event, subject: str) -> tuple[str, str]:
     if isinstance(event.body, LeaderChange):
         return _in_term(f"{subject} {'was' if was_leader_already(event) else 'became'} leader", event.body.term)
     words = _words_about_cluster(event.body, subject) or _words_about_contact(event, subject)
-    text = summary(event)
+    text = one_line(event.body.summary(event.type))
     return words or (text if subject in text else f"{subject}: {text}", "")
 
 
@@ -127,7 +132,7 @@ def subject_of(event: Event, titles: Mapping[str, str]) -> str:
 
 def change_line(number: int, event: Event, subject: str) -> ChangeLine:
     """Return a change as one line."""
-    return ChangeLine(number, event.at_ns, " ".join(change_text(event, subject)).strip())
+    return ChangeLine(number, event.at_ns, " ".join(change_text(event, subject)).strip(), 1, not event.follows_gap)
 
 
 def incident_lines(
@@ -146,12 +151,12 @@ def incident_lines(
                 subject += (
                     ", the leader," if incident.faults[0].was_leader and incident.faults[0].node == subject else ""
                 )
-        text = change_line(number, event, subject).text
+        line = change_line(number, event, subject)
         if isinstance(event.body, NodeRestarted):  # only the next report of its uptime shows that
-            text = f"{subject} restarted"
+            line = line._replace(text=f"{subject} restarted", is_exact=False)
             at_ns = max(at_ns - event.body.new_uptime_ns, 0 if incident is None else incident.since_ns)
         # Of two lines at the same time, the loss of a node is the cause.
-        lines.insert(0 if event.type == "node_unreachable" else len(lines), ChangeLine(number, at_ns, text))
+        lines.insert(0 if event.type == "node_unreachable" else len(lines), line._replace(at_ns=at_ns))
     merged: list[ChangeLine] = []
     for line in sorted(lines, key=lambda line: line.at_ns):
         if merged and merged[-1].text == line.text:

@@ -14,8 +14,8 @@ from helios_desktop.core.model.event_types import Severity, severity_of
 from helios_desktop.core.model.formatting import age_text, duration_text, plain_numbers
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.legacy_incident import upgraded_incident
-from helios_desktop.core.model.messages import Body
-from helios_desktop.core.model.observation import Cause, ClockChange, Observation, Phase
+from helios_desktop.core.model.messages import Body, PeerChange, Snapshot, StateChange
+from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Cause, ClockChange, Observation, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS, timestamp_or_none
 from helios_desktop.core.model.topics import TOPIC_NAMES, Topic
@@ -243,6 +243,7 @@ Fact = (
     | MonitorSuspended
     | ClockChange
 )
+_CHANGES: Final = (StateChange, LeaderChange, TermChange, PeerChange, Snapshot)
 
 
 class Event(Struct, frozen=True, gc=False):
@@ -279,6 +280,17 @@ class Event(Struct, frozen=True, gc=False):
         return bool(self.evidence) and not self.is_pushed
 
     @property
+    def follows_gap(self) -> bool:
+        """Whether a change was not observed when it happened, so that it is only known to have happened by `at_ns`."""
+        if not (self.is_derived and isinstance(self.body, _CHANGES)) or self.after_ns == self.at_ns:
+            return False
+        own = [shown for shown in self.evidence if shown.observer == self.observation.observer]
+        after_ns = own[-2].received_ns if len(own) > 1 else self.after_ns
+        if isinstance(self.body, LeaderChange) and (self.body.old_leader is None or after_ns is None):
+            return self.body.old_leader is not None  # the first leader is no change
+        return len({shown.epoch for shown in own}) > 1 or self.at_ns - (after_ns or self.at_ns) > 2 * STATUS_PERIOD_NS
+
+    @property
     def severity(self) -> Severity:
         """The severity of the event's type."""
         return severity_of(self.type)
@@ -311,6 +323,7 @@ def restore_fact(stored: StoredFact) -> Fact:
     return fact
 
 
+BY_THEN: Final = "(by this time)"
 MAX_CHARACTERS: Final = 300
 _MAX_SCANNED_CHARACTERS: Final = 10 * MAX_CHARACTERS  # a frame can have millions of characters
 _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e\u200f\u202a-\u202e\u2066-\u2069]+")
@@ -318,7 +331,8 @@ _SPACES_AND_CONTROLS: Final = re.compile(r"[\x00-\x20\x7f-\x9f\u2028\u2029\u200e
 
 def summary(event: Event) -> str:
     """Return what happened, in at most `MAX_CHARACTERS`, without control characters and changes of direction."""
-    return one_line(event.body.summary(event.type))
+    text = event.body.summary(event.type)
+    return one_line(f"{text} {BY_THEN}" if event.follows_gap else text)
 
 
 def one_line(text: str) -> str:

@@ -376,7 +376,10 @@ MEAN_OBSERVATIONS: Final = 100
 
 
 class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
-    """One custom metric. `type` is counter, gauge, histogram, or any other text that the server sends."""
+    """One custom metric. `type` is counter, gauge, histogram, or any other text that the server sends.
+
+    value: of a histogram, the number of its observations; `sum` is their sum
+    """
 
     type: Text
     value: BoundedInt | float
@@ -387,17 +390,25 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     created_at: Text | None = None
     updated_at: Text | None = None
     observations: Annotated[tuple[float, ...], Meta(max_length=MAX_ITEMS)] | None = None
+    sum: float | None = None
 
     @property
     def is_distribution(self) -> bool:
         """Whether `value` is a number of observations, and not what the name says."""
         return self.type in ("histogram", "summary")
 
-    @property
-    def mean(self) -> float | None:
-        """The mean of the latest observations, at most `MEAN_OBSERVATIONS`; None without a finite one."""
+    def mean(self, before: "Metric | None") -> float | None:
+        """Return the mean of the latest observations; None without a finite one.
+
+        These are the last `MEAN_OBSERVATIONS` of a list, or else those since the metric was `before`.
+        """
         latest = (self.observations or ())[-MEAN_OBSERVATIONS:]
-        return sum(latest) / len(latest) if latest and math.isfinite(sum(latest)) else None
+        total, count = sum(latest), float(len(latest))
+        if not latest and self.sum is not None:
+            total, count = self.sum, self.value
+            if before is not None and before.sum is not None and before.value <= count:
+                total, count = total - before.sum, count - before.value
+        return total / count if count >= 1 and math.isfinite(total) else None
 
     def summary(self, name: str) -> str:
         """Return `queue 12`, or for a histogram `count of duration_seconds 12`."""

@@ -449,6 +449,8 @@ class MemberReport(Struct, frozen=True, gc=False):
     uptime_history: Sourced[UptimeHistory] | None = None
     snapshot: Sourced[Snapshot] | None = None
     metrics: Sourced[CustomMetrics] | None = None
+    lacking_metrics_ns: Mapping[str, int] = MappingProxyType({})
+    """When each of the `metrics` was last reported that the last message lacked."""
     means: dict[str, float] | None = None
     """`Metric.mean` by name, from the last message that had any."""
     certificate: Sourced[Certificate] | None = None

@@ -38,6 +38,7 @@ from helios_desktop.qt.widgets.painting import (
     draw_graph,
     draw_text,
     draw_text_before,
+    measure_text,
     scale_of,
 )
 from helios_desktop.qt.widgets.table_model import TableModel
@@ -116,8 +117,9 @@ def graph_menu(panel: GraphsPanel, parent: QWidget) -> QMenu:
             menu.addSeparator()
             continue
         overview = graph_overview(panel.selection.graphs[row.key].definition, panel.data, keys)
+        value = f"{overview.value}, {overview.note}" if overview.is_old else overview.value
         title = " ".join(row.title.split()).replace("&", "&&")
-        action = menu.addAction(f"{title}\t{TURNED_OFF if overview.is_off else overview.value}")
+        action = menu.addAction(f"{title}\t{TURNED_OFF if overview.is_off else value}")
         action.setCheckable(True)
         action.setChecked(_is_in_view(panel, row.key))
         action.triggered.connect(partial(toggle_in_view, panel, row.key))
@@ -304,8 +306,9 @@ class _GraphDelegate(QStyledItemDelegate):
         elif not overview.value:
             draw_text_before(painter, at, "no data", theme.text_tertiary, px)
         else:
-            width = draw_text(None, QPointF(), overview.value, theme.text, px, MEDIUM)
-            draw_text(painter, at - QPointF(width, 0), overview.value, theme.text, px, MEDIUM)
+            ink = theme.text_tertiary if overview.is_old else theme.text
+            width = draw_text(None, QPointF(), overview.value, ink, px, MEDIUM)
+            draw_text(painter, at - QPointF(width, 0), overview.value, ink, px, MEDIUM)
             before = at - QPointF(max(_VALUE_PX * scale, width + ICON_PX / 2), 0)
             room = (_NOTE_PX + _MAX_COURSE_PX / 2) * scale
             note = QFontMetricsF(ui_font(px)).elidedText(overview.note, Qt.TextElideMode.ElideMiddle, room)
@@ -313,11 +316,13 @@ class _GraphDelegate(QStyledItemDelegate):
         start = max(
             area.left() + _NAME_PX * scale, area.right() - _SIGN_PX - (_VALUE_PX + _NOTE_PX + _MAX_COURSE_PX) * scale
         )
-        draw_text(
-            painter, QPointF(area.left(), middle), row.title, theme.text, px, width=start - area.left() - ICON_PX / 2
-        )
+        # Names can differ only in the labels at their end, so they matter more than the course.
+        start = max(start, min(end, area.left() + measure_text(row.title, px) + ICON_PX))
+        room = start - area.left() - ICON_PX / 2
+        title = QFontMetricsF(ui_font(px)).elidedText(row.title, Qt.TextElideMode.ElideMiddle, room)
+        draw_text(painter, QPointF(area.left(), middle), title, theme.text, px)
         known = np.flatnonzero(~np.isnan(overview.course))
-        if len(known) and end > start:
+        if len(known) and end > start + ICON_PX:
             values = overview.course[known] - min(0.0, overview.course[known].min())
             height = area.height() * _COURSE_HEIGHT
             draw_graph(

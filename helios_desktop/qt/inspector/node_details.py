@@ -14,7 +14,7 @@ from helios_desktop.core.cluster.history.series import MAX_METRICS
 from helios_desktop.core.cluster.incidents.advice import node_steps
 from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.rules.storage.space import forecast_text
-from helios_desktop.core.cluster.state import ClusterState, NodeState, ObserverState, observers_by_node
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, NodeState, ObserverState, observers_by_node
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.event import one_line
 from helios_desktop.core.model.formatting import (
@@ -116,8 +116,8 @@ class NodeDetails(DetailsPage):
                     section(f"Reports about {node.id}", lines(list(self._reports(node)), max(80, round(names_px))))
                 ),
                 shorten(self._comparison(node)),
-                section("Latency of its RPCs", lines(list(_latencies(own)), 120)),
-                section("Custom metrics", lines(list(_metrics(own)), 120)),
+                section("Latency of its RPCs", lines(list(_latencies(own, now_ns)), 120)),
+                section("Custom metrics", lines(list(_metrics(own, now_ns)), 120)),
                 shorten(
                     section("Connection from this machine", self._connection(node) if state.has_connections else "")
                 ),
@@ -322,6 +322,9 @@ def _quality(gateway: ObserverState) -> Iterator[DetailLine]:
         yield DetailLine("Round trip", latency_text(gateway.traffic.rtt_ns / 1e6))
     if gateway.traffic.clock_offset_ns is not None:
         yield DetailLine("Clock skew", signed_text(latency_text, gateway.traffic.clock_offset_ns / 1e6))
+    if gateway.traffic.not_understood:
+        counts = gateway.traffic.malformed, gateway.traffic.counters.unknown, gateway.traffic.counters.partly_parsed
+        yield DetailLine("Not understood", "{} malformed, {} of unknown type, {} in part".format(*counts))
     if gateway.capabilities.numbers_messages:
         yield DetailLine("Dropped", plural(gateway.traffic.lost, "message"))
     elif gateway.capabilities.has_topics and not gateway.capabilities.pushes_changes:
@@ -355,19 +358,27 @@ def _sessions(report: MemberReport) -> str:
     return amount_text(None if report.uptime is None else report.uptime.value.total_sessions)
 
 
-def _latencies(report: MemberReport) -> Iterator[DetailLine]:
-    """Yield the last latency that the node has reported for each kind of RPC."""
-    by_rpc = {} if report.latency is None else report.latency.value.aggregated or {}
-    for rpc, stats in by_rpc.items():
+def _latencies(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
+    """Yield each kind of RPC in the last latency that the node has reported."""
+    if report.latency is None:
+        return
+    for rpc, stats in (report.latency.value.aggregated or {}).items():
         if stats.count:
-            yield DetailLine(rpc, "", f"{stats.summary()}; {count_text(stats.count, 'RPC')}")
+            text = f"{stats.summary()}; {count_text(stats.count, 'RPC')}"
+            yield DetailLine(rpc, "", text, _age_if_old(report.latency.at_ns, now_ns))
 
 
-def _metrics(report: MemberReport) -> Iterator[DetailLine]:
-    metrics = {} if report.metrics is None else report.metrics.value.metrics
-    for name, metric in islice(metrics.items(), MAX_METRICS):
+def _metrics(report: MemberReport, now_ns: int) -> Iterator[DetailLine]:
+    if report.metrics is None:
+        return
+    for name, metric in islice(report.metrics.value.metrics.items(), MAX_METRICS):
         title = f"Count of {name}" if metric.is_distribution else name
-        yield DetailLine(one_line(title), amount_text(metric.value), one_line(f"({metric.type}) {metric.help}"))
+        age = _age_if_old(report.lacking_metrics_ns.get(name, report.metrics.at_ns), now_ns)
+        yield DetailLine(one_line(title), amount_text(metric.value), one_line(f"({metric.type}) {metric.help}"), age)
+
+
+def _age_if_old(at_ns: int, now_ns: int) -> str:
+    return f"{age_text(now_ns - at_ns)} ago" if now_ns - at_ns > STALE_AFTER_NS else ""
 
 
 def _p99(node: NodeState) -> str:

@@ -433,8 +433,9 @@ class IncidentModel(QAbstractItemModel):
             self._lines(entry)
         is_routine = self._tab is Tab.ALL and entry.severity is Severity.INFO
         count = line_count_text(entry)
+        digits = int(self._tab is Tab.ALL and not (entry.event and entry.event.follows_gap))
         return PaintedRow(
-            row_time_text(entry.since_ns, self._today_ns, view.times, digits=int(self._tab is Tab.ALL)),
+            row_time_text(entry.since_ns, self._today_ns, view.times, digits=digits),
             entry.symbol,
             lasting_colour(entry.symbol, view.theme) if entry.is_lasting or is_shown else view.theme.text_tertiary,
             "" if is_routine else entry.strong,
@@ -455,7 +456,7 @@ class IncidentModel(QAbstractItemModel):
 
     def _painted_line(self, line: ChangeLine) -> PaintedRow:
         view = self._view
-        time = row_time_text(line.at_ns, self._today_ns, view.times, digits=1)
+        time = row_time_text(line.at_ns, self._today_ns, view.times, digits=int(line.is_exact))
         is_later = view.is_replay and not view.is_past_incident and line.at_ns > view.now_ns
         return PaintedRow(time, "", QColor(), "", line.counted_text, is_inside=True, is_faint=is_later)
 

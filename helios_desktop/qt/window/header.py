@@ -13,7 +13,7 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
 from helios_desktop.core.model.health import ClusterHealth, Health
-from helios_desktop.core.model.observation import Phase
+from helios_desktop.core.model.observation import RECEIVING, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
@@ -217,13 +217,14 @@ class Header(QFrame):
             connections = connection_summary(source.state, source.now_ns())
             is_live = connections.level is Health.HEALTHY
             text = connections.live_text or connections.text
-            self.live.show_parts(text, "dot" if is_live else "dot_outline")
+            self.live.show_parts(text, "dot" if is_live else "dot_outline", source.state.not_understood_text)
             self.pause.show_parts(*(("Reset zoom", "") if self.is_zoomed() else ("Pause", "pause")))
         present = self._present
         if present is not None or self._is_past:
             self.live.show_parts("" if present is None else f"Now: {view.names.shorten(present.headline)}", "")
         self.live.setVisible(bool(self.live.text()))
-        show_tip(self.live, recording_text(source) if present is None else f"{self.live.text()}. {present.detail}")
+        tip = f"{recording_text(source)}\n{source.state.not_understood_text}".strip()
+        show_tip(self.live, tip if present is None else f"{self.live.text()}. {present.detail}")
         if not self._is_past:
             band = self._band
             if source.config.colour:
@@ -348,16 +349,16 @@ class Header(QFrame):
 
 def headline_of(state: ClusterState, health: ClusterHealth, problem: ConnectionProblem | None, now_ns: int) -> Headline:
     """Return the headline, with short names. If the health is unknown, the sentence names the connection problem."""
-    since_ns = headline_since_ns(state, health)
+    text, sentence, since_ns = health.headline, health.detail, headline_since_ns(state, health)
+    if problem is not None and health.level is Health.UNKNOWN:
+        sentence = f"{problem.sentence} {health.writes_text}"
+        if not any(observer.connection.phase in RECEIVING for observer in state.observers.values()):
+            text, sentence = "Not connected", f"{problem.sentence} {ClusterHealth().writes_text}"
+            since_ns = max((gap.since_ns for gap in state.gaps if gap.until_ns is None), default=None)
     lasted = "" if since_ns is None or now_ns - since_ns < NS else length_text(since_ns, now_ns)
     if health.level is Health.HEALTHY and since_ns is not None and (minutes := (now_ns - since_ns) // _MINUTE_NS) > 0:
         lasted = age_text(minutes * _MINUTE_NS)  # seconds would be movement without information
     duration = f"for {lasted}" if lasted and health.level in _LEVELS_WITH_FOR else lasted
-    text, sentence = health.headline, health.detail
-    if problem is not None and health.level is Health.UNKNOWN:
-        sentence = f"{problem.sentence} {health.writes_text}"
-        if not any(observer.connection.phase in {Phase.LIVE, Phase.POLLING} for observer in state.observers.values()):
-            text = "Not connected"
     if health.level is not Health.UNKNOWN and off_since_ns(state, Topic.LATENCY) is not None:
         sentence += " Latency is not monitored."
     names = short_names(state.members)

@@ -1,11 +1,13 @@
 """A single gateway that sends only what the guide describes, and some of it only once."""
 
+from collections.abc import Callable
 from typing import Any
 
 import pytest
 
 from helios_desktop.core.cluster.headline import headline_since_ns
 from helios_desktop.core.cluster.history.series import Stat
+from helios_desktop.core.model.change_text import change_line
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.monitor.polling import messages_to_poll
@@ -50,32 +52,147 @@ def test_error_is_an_event_and_changes_nothing() -> None:
     assert guide.node("node1").uptime_ns == 88_200 * NS
 
 
-def test_latency_is_valid_until_the_next_message_about_its_rpc() -> None:
+def test_latency_is_valid_until_the_next_message() -> None:
     guide = Guide()
     guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
     guide.run(60)
+    replaced_s = guide.now_ns / NS
     vote = {"count": 2, "avg_value_ms": 7, "min_value_ms": 6, "max_value_ms": 8}
     guide.frame(GATEWAY, "latency", {"aggregated": {"request_vote": vote}})
     guide.run(60)
-    expected: list[tuple[str, Stat, float]] = [
-        ("append_entries", "avg", 2.5),
-        ("append_entries", "min", 1),
-        ("append_entries", "max", 10),
-        ("request_vote", "avg", 7),
+    expected: list[tuple[str, Stat, float, float]] = [
+        ("append_entries", "avg", 2.5, replaced_s),
+        ("append_entries", "min", 1, replaced_s),
+        ("append_entries", "max", 10, replaced_s),
+        ("request_vote", "avg", 7, guide.now_ns / NS),
     ]
-    for rpc, stat, value_ms in expected:
+    for rpc, stat, value_ms, last_s in expected:
         series = guide.latency(rpc, stat)
-        assert set(series.values) == {value_ms}
-        assert series.last_s > guide.now_ns / NS - 5
+        assert (set(series.values), series.last_s) == ({value_ms}, last_s)
         assert not len(series.breaks_s)
 
 
-def test_latency_ends_with_the_connection() -> None:
-    guide = Guide()
-    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
+def reconnect(guide: Guide, gap_s: int = 30) -> None:
     guide.phase(GATEWAY, Phase.BACKOFF, Cause.SERVER_CLOSED)
-    guide.wait(60)
-    assert len(guide.latency("append_entries", "avg")) == 1
+    guide.wait(gap_s)
+    guide.live(GATEWAY)
+
+
+def restart(guide: Guide) -> None:
+    guide.now_ns += 3 * NS
+    guide.frame(GATEWAY, "uptime", {"current_uptime": "1s", "total_sessions": 6})
+
+
+def step_down(guide: Guide) -> None:
+    guide.now_ns += NS // 2
+    guide.data |= {"state": "Follower", "leader": "node2", "term": 6}
+
+
+@pytest.mark.parametrize(
+    ("end", "kinds"), [(reconnect, "rpc_range gauge"), (restart, "rpc_range gauge"), (step_down, "rpc_range")]
+)
+def test_value_ends_with_its_connection_process_or_role(end: Callable[[Guide], None], kinds: str) -> None:
+    guide = Guide()
+    guide.frame(GATEWAY, "uptime", EXAMPLES["uptime"])
+    guide.frame(GATEWAY, "latency", EXAMPLES["latency"])
+    guide.frame(GATEWAY, "custom_metrics", {"queue": {"type": "gauge", "value": 3}})
+    guide.run(20)
+    ended_s = guide.now_ns / NS
+    end(guide)
+    guide.run(60)
+    assert {key.kind for key, series in guide.series.items() if series.last_s <= ended_s} == set(kinds.split())
+
+
+def test_metric_that_later_messages_lack_keeps_its_time_and_is_not_continued() -> None:
+    guide, queue = Guide(), {"queue": {"type": "gauge", "value": 3}}
+    guide.frame(GATEWAY, "custom_metrics", queue | {"idle": {"type": "gauge", "value": 1}} | EXAMPLES["custom_metrics"])
+    sent_ns = guide.now_ns
+    for _period in range(12):
+        guide.run(5)
+        guide.frame(GATEWAY, "custom_metrics", queue)
+    assert guide.observer(GATEWAY).report.lacking_metrics_ns == {"idle": sent_ns, "request_count": sent_ns}
+    ended = {key.name for key, series in guide.series.items() if series.last_s <= sent_ns / NS + 5}
+    assert ended == {"idle", "request_count"}
+
+
+@pytest.mark.parametrize("is_nested", [False, True])
+def test_histogram_with_only_count_and_sum_has_the_mean_between_two_messages(is_nested: bool) -> None:
+    guide = Guide()
+    for totals in (
+        {"count": 10, "sum": 1.0},
+        {"count": 12, "sum": 2.0},
+        {"count": 12, "sum": 2.0},
+        {"count": 1, "sum": 3},
+    ):
+        guide.frame(
+            GATEWAY, "custom_metrics", {"wait": {"type": "histogram"} | ({"value": totals} if is_nested else totals)}
+        )
+        guide.run(5)
+    assert [list(series.values) for key, series in guide.series.items() if key.kind == "mean"] == [[0.1, 0.5, 3]]
+    assert not guide.state.not_understood_text
+
+
+def gauge(code: str) -> dict[str, object]:
+    return {"type": "gauge", "value": int(code), "labels": {"code": code}}
+
+
+@pytest.mark.parametrize(
+    "messages",
+    [
+        [{'open{code="200"}': gauge("200"), 'open{code="500"}': gauge("500")}],
+        [{"open": [gauge("200"), gauge("500")]}],
+        [{"open": gauge("200")}, {"open": gauge("500")}],
+    ],
+)
+def test_metrics_that_differ_only_in_labels_have_their_own_series(messages: list[object]) -> None:
+    guide = Guide()
+    for _period in range(3):
+        for message in messages:
+            guide.frame(GATEWAY, "custom_metrics", message)
+        guide.run(5)
+    values = {key.name: set(series.values) for key, series in guide.series.items() if key.kind == "gauge"}
+    assert values == {'open{code="200"}': {200}, 'open{code="500"}': {500}}
+
+
+@pytest.mark.parametrize("gap_s", [1, 8, 60])
+@pytest.mark.parametrize("was_leader", [True, False])
+def test_election_during_a_gap_has_no_exact_time(gap_s: int, was_leader: bool) -> None:
+    leader, follower = {"state": "Leader", "leader": "node1"}, {"state": "Follower", "leader": "node2"}
+    guide = Guide(**(leader if was_leader else follower))
+    guide.events.clear()
+    reconnect(guide, gap_s)
+    guide.data |= (follower if was_leader else leader) | {"term": 6}
+    guide.run(10)
+    changes = [event for event in guide.events if event.type.endswith("_change")]
+    assert set(types(changes)) == {"state_change", "term_change", "leader_change"}
+    assert all(change_line(0, event, event.node).text.endswith("(by this time)") for event in changes)
+    assert guide.state.health.leader_since_ns is None
+
+
+def test_election_between_two_statuses_keeps_its_time() -> None:
+    guide = Guide()
+    step_down(guide)
+    guide.run(10)
+    assert "leader_change" in types(guide.events)
+    assert not any(event.follows_gap for event in guide.events)
+
+
+def test_unknown_health_lasts_from_when_the_node_was_last_seen() -> None:
+    guide = Guide()
+    guide.run(60)
+    silent_ns = guide.now_ns
+    guide.wait(20)
+    assert guide.state.health.headline == "Unknown"
+    assert silent_ns <= (headline_since_ns(guide.state, guide.state.health) or 0) <= silent_ns + 5 * NS
+
+
+def test_membership_changes_are_named_in_the_order_of_time() -> None:
+    guide = Guide()
+    for kind, peers in (("added", ["node2", "node3", "node4"]), ("removed", ["node2", "node3"])):
+        guide.frame(GATEWAY, "peer_change", {"event_type": kind, "peer_id": "node4"})
+        guide.data["peers"] = peers
+        guide.run(5)
+    assert "(node4 added, node4 removed)" in guide.state.open_incidents[0].sentence
 
 
 @pytest.mark.parametrize("empty", [{"peers": []}, {"peers": None}, {}])

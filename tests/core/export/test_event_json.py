@@ -114,10 +114,10 @@ def test_undocumented_keys_are_in_extra(events_of: EventsOf) -> None:
 
 def test_metric_named_like_an_envelope_key_is_kept_apart(events_of: EventsOf) -> None:
     metric = {"type": "gauge", "help": "", "value": 1}
-    frame = {"type": "custom_metrics", "seq": 4, "data": {"seq": {**metric, "labels": {"a": "b"}}}}
+    frame = {"type": "custom_metrics", "seq": 4, "data": {"seq": {**metric, "unit": "s"}}}
     record = record_of(events_of(frame), "custom_metrics")
     assert record["data"] == {"seq": metric}
-    assert record["extra"] == {"metrics": {"seq": {"labels": {"a": "b"}}}, "seq": 4}
+    assert record["extra"] == {"metrics": {"seq": {"unit": "s"}}, "seq": 4}
 
 
 def test_status_of_a_go_gateway_has_documented_keys_and_extra(events_of: EventsOf, captures: Path) -> None:

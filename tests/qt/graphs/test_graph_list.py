@@ -70,7 +70,7 @@ async def test_custom_metrics_have_values_and_rates_until_they_are_old(window: M
     live.now_s += 60
     window.panels.charts.redraw()
     QApplication.sendPostedEvents()
-    assert text(window, "requests") == "requests, no data, add graph"
+    assert text(window, "requests") == "requests, 540, 1 min ago, add graph"
 
 
 async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(window: MainWindow, live: Story) -> None:

@@ -104,8 +104,7 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
         live.now_s += 1
         live.tick()
     header.refresh()
-    # The last statuses were valid for 7 of these seconds.
-    assert (header.headline.text, header.headline.duration) == ("Not connected", "for 34\xa0s")
+    assert (header.headline.text, header.headline.duration) == ("Not connected", "for 42\xa0s")
     assert "It is unknown whether writes work." in header.headline.sentence
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"

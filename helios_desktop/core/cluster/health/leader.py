@@ -81,6 +81,13 @@ def find_elections(state: ClusterState, since_ns: int) -> list[LeadershipSpan]:
     return [span for span in state.leaderships if span.elected_ns == span.since_ns > since_ns]
 
 
+def election_time_ns(state: ClusterState, span: LeadershipSpan) -> int | None:
+    """Return when a leader was elected; None if that was not seen, or only by the first status after a gap."""
+    elected_ns = span.elected_ns
+    ends_ns = (blind.until_ns for blind in state.blind_spans[-20:])
+    return None if elected_ns in ends_ns else elected_ns
+
+
 def _term(observer: ObserverState) -> int:
     return observer.report.present_term or 0
 

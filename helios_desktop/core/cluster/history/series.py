@@ -16,10 +16,10 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.counter_samples import (
-    has_present_metrics,
     is_counter,
+    is_present,
     is_rate_interval,
-    is_reporting,
+    present_metrics,
 )
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, off_spans
 from helios_desktop.core.cluster.rules.catalog import GRAPHS
@@ -453,11 +453,9 @@ class SeriesStore:
             self._append(key, observer.traffic.rate_hz, state, observer, now_ns)
             metrics = observer.report.metrics
             # What was reported before the topic was turned off is not a present value.
-            is_new = metrics is not None and metrics.at_ns >= _last_off_ns(state, Topic.CUSTOM_METRICS)
-            if metrics is not None and is_new and has_present_metrics(observer, now_ns):
-                gauges = {
-                    name: metric.value for name, metric in metrics.value.metrics.items() if not is_counter(metric)
-                }
+            if metrics is not None and metrics.at_ns >= _last_off_ns(state, Topic.CUSTOM_METRICS):
+                present = present_metrics(observer, now_ns)
+                gauges = {name: metric.value for name, metric in present.items() if not is_counter(metric)}
                 self._add_metrics("gauge", gauges, state, observer)
 
     def _add_counters(self, before: ClusterState, after: ClusterState) -> None:
@@ -516,6 +514,8 @@ class SeriesStore:
         valid_s = math.inf if key.kind == "term" and state.has_hindsight else _VALID_S.get(key.kind, 0)
         if key.kind == "mean" and observer is not None and not observer.capabilities.pushes_changes:
             valid_s = MEAN_VALID_S
+        if key.kind == "counter" and observer is not None and (observer.freshness.steady_ns or 0) <= series.last_s * NS:
+            valid_s = math.inf  # the increase between two values is true, however far apart they are
         series.append(at_ns / NS, value, origin=source, is_after_gap=is_after_gap, valid_s=valid_s)
 
 
@@ -557,10 +557,16 @@ def _find_range_reporter(state: ClusterState) -> ObserverState | None:
     reporters = (
         observer
         for observer in state.observers.values()
-        if observer.report.latency is not None and observer.report.latency.at_ns >= off_ns
-        if _ranges(observer) and is_reporting(observer, state.now_ns)
+        if (latency := observer.report.latency) is not None and latency.at_ns >= off_ns and _ranges(observer)
+        if is_present(latency, observer, state.now_ns) and not _has_stepped_down(observer, latency.at_ns)
     )
     return min(reporters, key=lambda observer: (not observer.report.has_role(Role.LEADER), observer.name), default=None)
+
+
+def _has_stepped_down(observer: ObserverState, since_ns: int) -> bool:
+    """Return whether a node became a follower after this time, and so sends no RPCs any more."""
+    role = observer.report.role
+    return role is not None and role.value is Role.FOLLOWER and role.at_ns > since_ns
 
 
 def range_rpcs(keys: Iterable[SeriesKey]) -> list[str]:

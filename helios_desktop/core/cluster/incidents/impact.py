@@ -7,6 +7,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from helios_desktop.core.cluster.health.leader import election_time_ns
 from helios_desktop.core.cluster.incidents.spans import Tick
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.model.health import Writes
@@ -84,7 +85,8 @@ def _elections(incident: Incident, facts: Facts) -> Iterator[Clue]:
         role = observer.report.role if observer and observer.report.has_role(Role.LEADER) else None
         term = "" if span.term is None else f" in term {span.term}"
         what = "was re-elected" if before and before.leader == span.leader else "became leader"
-        if role is None and not all(known.is_proved for known in incident.outages):
+        is_doubtful = role is None and not all(known.is_proved for known in incident.outages)
+        if is_doubtful or election_time_ns(facts.state, span) is None:
             what = "was first seen as leader"  # the others can have elected it long before
         yield Clue(
             kind=ELECTED_CLUE,

@@ -4,13 +4,15 @@ A rate needs the times of the messages: samples at fixed times would have one va
 and the graph would drop to zero. The last samples are part of the state, so a replay takes the same ones.
 """
 
-from typing import Final
+from collections.abc import Mapping
+from typing import Any, Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import CounterSample, ObserverState
 from helios_desktop.core.model.messages import Metric
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
+from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Sourced
 from helios_desktop.core.model.topics import Topic
 
 _METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
@@ -35,28 +37,33 @@ def is_counter(metric: Metric) -> bool:
     return metric.type == "counter" or metric.is_distribution
 
 
-def is_reporting(observer: ObserverState, now_ns: int) -> bool:
-    """Return whether a server would report a change, so that the last values that it pushed are the present ones."""
-    if observer.connection.opened_ns is None or observer.report.stopped is not None:
+def is_present(reported: Sourced[Any], observer: ObserverState, now_ns: int) -> bool:
+    """Return whether a pushed value still holds: the process that sent it would report a change on this connection."""
+    connection, report = observer.connection, observer.report
+    if connection.opened_ns is None or report.stopped is not None or reported.observation.epoch != connection.epoch:
+        return False
+    if report.restart and report.started_ns and reported.at_ns < report.started_ns.value - RESTART_TOLERANCE_NS:
         return False
     # The guide does not promise a status when a connection opens.
     is_status_due = (
-        observer.traffic.topics[Topic.STATUS].requested
-        and now_ns - observer.connection.opened_ns > observer.stale_after_ns
+        observer.traffic.topics[Topic.STATUS].requested and now_ns - connection.opened_ns > observer.stale_after_ns
     )
     return not (observer.freshness.is_stale and is_status_due)
 
 
-def has_present_metrics(observer: ObserverState, now_ns: int) -> bool:
-    """Return whether the last metrics of an observer still say something about the present."""
-    metrics = observer.report.metrics
-    if (
-        metrics is None
-        or not is_reporting(observer, now_ns)
-        or not observer.traffic.topics[Topic.CUSTOM_METRICS].requested
-    ):
-        return False
-    return observer.capabilities.pushes_changes or now_ns - metrics.at_ns < _METRICS_VALID_NS
+def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric]:
+    """Return the metrics whose last values still hold. One that later messages lack may be unchanged, or deleted."""
+    metrics, lacking_ns = observer.report.metrics, observer.report.lacking_metrics_ns
+    if metrics is None or not is_present(metrics, observer, now_ns):
+        return {}
+    is_overdue = not observer.capabilities.pushes_changes and now_ns - metrics.at_ns >= _METRICS_VALID_NS
+    if is_overdue or not observer.traffic.topics[Topic.CUSTOM_METRICS].requested:
+        return {}
+    return {
+        name: metric
+        for name, metric in metrics.value.metrics.items()
+        if now_ns - lacking_ns.get(name, now_ns) < _METRICS_VALID_NS
+    }
 
 
 def sample_reported(before: ObserverState, after: ObserverState, now_ns: int) -> ObserverState:
@@ -87,12 +94,10 @@ def _sample_commits(before: ObserverState, after: ObserverState, now_ns: int) ->
 
 
 def _sample(observer: ObserverState, now_ns: int, *, is_reported: bool) -> ObserverState:
-    metrics, known = observer.report.metrics, observer.counter_samples
-    if metrics is None or observer.connection.is_catching_up or not has_present_metrics(observer, now_ns):
-        # After a pause, the old value and the next one would make a peak that never was.
-        return replace(observer, counter_samples={}) if known else observer
-    samples: dict[str, CounterSample] = {}
-    for name, metric in metrics.value.metrics.items():
+    # After a pause, the old value and the next one would make a peak that never was. So its sample is dropped.
+    metrics = {} if observer.connection.is_catching_up else present_metrics(observer, now_ns)
+    known, samples = observer.counter_samples, dict[str, CounterSample]()
+    for name, metric in metrics.items():
         last = known.get(name)
         if not is_counter(metric) or (last is None and not is_reported):
             continue

@@ -3,10 +3,11 @@
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.connection_stats import add_gap, end_gap
-from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState
+from helios_desktop.core.cluster.state import STALE_AFTER_NS, ClusterState, ObserverState, observers_by_node
 from helios_desktop.core.model.event import Event, Gap
 from helios_desktop.core.model.health import ClusterHealth, MemberHealth
 from helios_desktop.core.model.observation import RECEIVING, Observation
+from helios_desktop.core.model.report import Role
 from helios_desktop.core.model.topics import Topic
 
 
@@ -33,7 +34,8 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
     if not state.off_spans:
         return None
     since_ns, resumed_ns = off_since_ns(state, Topic.STATUS), status_resumed_ns(state)
-    members = {node: MemberHealth(node) for node in state.members}
+    observers = observers_by_node(state.observers.values())
+    members = {node: MemberHealth(node, role=_pushed_role(observers.get(node))) for node in state.members}
     if since_ns is not None:
         return ClusterHealth(
             headline="Status is turned off", detail="Health is unknown until you turn it on.", members=members
@@ -45,6 +47,17 @@ def health_without_status(state: ClusterState) -> ClusterHealth | None:
         for observer in state.observers.values()
     )
     return ClusterHealth(members=members) if is_waiting else None
+
+
+def _pushed_role(observer: ObserverState | None) -> Role:
+    """Return the role that a node last reported, if each change since then would have been pushed."""
+    if observer is None or observer.report.role is None or observer.report.stopped is not None:
+        return Role.UNKNOWN
+    changes, opened_ns = observer.traffic.topics[Topic.STATE_CHANGES], observer.connection.opened_ns
+    is_pushed = observer.capabilities.pushes_changes and changes.requested
+    if not is_pushed or opened_ns is None or observer.report.reported_ns < max(opened_ns, changes.resumed_ns):
+        return Role.UNKNOWN
+    return observer.report.role.value
 
 
 def after_subscribe(

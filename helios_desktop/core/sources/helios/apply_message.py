@@ -1,13 +1,11 @@
 """Applies the messages of a Helios gateway to the report of its node. `reader.py` decides which of them count."""
 
 from collections.abc import Mapping
-from itertools import islice
 from typing import Final
 
 from msgspec.structs import replace
 
 from helios_desktop.core.model.messages import (
-    MAX_MEMBERS,
     MAX_METRICS,
     CustomMetrics,
     Latency,
@@ -130,28 +128,26 @@ def apply_state_change(report: MemberReport, change: StateChange, observation: O
     return replace(report, role=report.role if is_known else Sourced(role, observation), term=term, stopped=None)
 
 
-def apply_latency(report: MemberReport, latency: Latency, observation: Observation) -> MemberReport:
-    """Return the report with this latency. A kind of RPC that the guide's form leaves out keeps its last values."""
-    if report.latency is not None and latency.peers is None and latency.aggregated is not None:
-        merged = {**(report.latency.value.aggregated or {}), **latency.aggregated}
-        latency = replace(latency, aggregated=merged) if len(merged) <= MAX_MEMBERS else latency
-    return replace(report, latency=Sourced(latency, observation))
-
-
 def apply_metrics(report: MemberReport, metrics: CustomMetrics, observation: Observation) -> MemberReport:
-    """Return the report with these metrics. Those that are not a complete set are added to the known ones."""
-    if report.metrics is not None and not metrics.is_complete:
-        merged = {**report.metrics.value.metrics, **metrics.metrics}
-        for name in metrics.removed:
-            merged.pop(name, None)
-        # New names in each message must not fill the memory.
-        metrics = CustomMetrics(merged if len(merged) <= MAX_METRICS else dict(islice(merged.items(), MAX_METRICS)))
-    return replace(report, metrics=Sourced(metrics, observation))
+    """Return the report with these metrics. Unless they are a complete set, the known ones stay, with their time."""
+    known, lacking_ns = report.metrics, {}
+    if known is not None and not metrics.is_complete:
+        new, removed = metrics.metrics, set(metrics.removed)
+        merged = [
+            (name, metric)
+            for name, metric in (known.value.metrics | new).items()
+            if name in new or removed.isdisjoint((name, name.partition("{")[0]))
+        ]
+        metrics = CustomMetrics(dict(merged[-MAX_METRICS:]))  # new names in each message must not fill the memory
+        earlier_ns = report.lacking_metrics_ns
+        lacking_ns = {name: earlier_ns.get(name, known.at_ns) for name in metrics.metrics if name not in new}
+    return replace(report, metrics=Sourced(metrics, observation), lacking_metrics_ns=lacking_ns)
 
 
 def apply_means(report: MemberReport, metrics: dict[str, Metric]) -> MemberReport:
-    """Return the report with the means of these metrics; the same object if none has observations."""
-    means = {name: mean for name, metric in metrics.items() if (mean := metric.mean) is not None}
+    """Return the report with the means of metrics that it does not have yet; the same object if none has a mean."""
+    known = {} if report.metrics is None else report.metrics.value.metrics
+    means = {name: mean for name, metric in metrics.items() if (mean := metric.mean(known.get(name))) is not None}
     return replace(report, means=means) if means else report
 
 

@@ -48,7 +48,6 @@ from helios_desktop.core.model.timestamps import NS, parse_duration, parse_times
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.apply_message import (
     apply_contacts,
-    apply_latency,
     apply_means,
     apply_metrics,
     apply_state_change,
@@ -341,7 +340,7 @@ def _apply(
         case Uptime():
             return _apply_uptime(memory, report, body, observation)
         case Latency():
-            report = apply_latency(report, body, observation)
+            report = replace(report, latency=Sourced(body, observation))
             # The status of a Go gateway has them too, with the role and the time that they belong to.
             if body.peers is not None and (memory.status is None or not latency_by_peer(memory.status)):
                 offset_ns = _offset_ns(memory, parse_timestamp(timestamp), observation.received_ns)
@@ -353,7 +352,7 @@ def _apply(
         case Snapshot():
             report = replace(report, snapshot=Sourced(body, observation))
         case CustomMetrics():
-            report = apply_means(apply_metrics(report, body, observation), body.metrics)
+            report = apply_metrics(apply_means(report, body.metrics), body, observation)
         case ServerError(node_stopped=True) if report.stopped is None:
             return replace(memory, has_ended=True), replace(report, stopped=observation)
     return memory, report

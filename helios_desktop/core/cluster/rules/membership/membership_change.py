@@ -1,6 +1,8 @@
 """Members are added or removed."""
 
 from collections.abc import Iterator
+from itertools import chain, groupby
+from typing import Final
 
 from helios_desktop.core.cluster.rules.facts import Facts
 from helios_desktop.core.cluster.rules.lost_members import changes, is_awaited
@@ -13,6 +15,8 @@ from helios_desktop.core.model.sentences import members_text
 from helios_desktop.core.model.series_limits import CHANGE_PAUSE_NS, PLANNED_NS
 from helios_desktop.core.model.timestamps import NS
 
+_MAX_PHRASES: Final = 4
+
 
 def _find(facts: Facts) -> Iterator[Finding]:
     waiting = [change for change in changes(facts, "added", PLANNED_NS) if is_awaited(facts, change.node)]
@@ -21,14 +25,16 @@ def _find(facts: Facts) -> Iterator[Finding]:
         return
     earlier = facts.recent(cause="membership_change")
     since_ns = min(change.at_ns for change in recent) if earlier is None else earlier.since_ns
-    phrases, marks = [], list[Clue]()
-    for kind in ("removed", "added"):
-        found = changes(facts, kind, facts.now_ns - since_ns + NS)
-        marks += (_mark(facts, change, number) for number, change in enumerate(found))
-        if names := sorted({change.node for change in found}):
-            are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
-            role = " as a learner" if len(names) == 1 else " as learners"
-            phrases.append(f"{members_text(names)} {kind}{role if are_learners else ''}")
+    by_kind = [changes(facts, kind, facts.now_ns - since_ns + NS) for kind in ("removed", "added")]
+    marks = [_mark(facts, change, number) for found in by_kind for number, change in enumerate(found)]
+    phrases = []
+    for kind, alike in groupby(sorted(chain(*by_kind), key=lambda change: change.at_ns), lambda change: change.kind):
+        names = sorted({change.node for change in alike})
+        are_learners = kind == "added" and all(_was_learner(facts, node, since_ns) for node in names)
+        role = " as a learner" if len(names) == 1 else " as learners"
+        phrases.append(f"{members_text(names)} {kind}{role if are_learners else ''}")
+    if len(phrases) > _MAX_PHRASES:
+        phrases[: 1 - _MAX_PHRASES] = ["…"]
     text = "The member list was changed."
     if waiting:
         text = f"{waiting[0].node} is not participating yet."

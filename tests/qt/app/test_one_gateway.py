@@ -1,0 +1,155 @@
+"""One gateway that follows the guide, in the real window: through restarts and gaps, and where the guide is silent."""
+
+import logging
+import time
+from collections.abc import AsyncIterator, Callable
+
+import jwt
+import pytest
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.sources.address_parser import parse_addresses
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.window.header import headline_of
+from helios_desktop.qt.wording.connection_text import ProblemTracker
+from tests.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
+from tests.qt.app.test_four_uses import click, opened, plain, timeline
+from tests.qt.recordings import Until
+
+pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
+LOGIN = Credentials(USERNAME, PASSWORD)
+
+
+@pytest.fixture
+async def server(host: WindowHost) -> AsyncIterator[GuideServer]:
+    async with guide_server() as started:
+        yield started
+
+
+async def connect(host: WindowHost, server: GuideServer, credentials: Credentials = LOGIN) -> Monitor:
+    assert await host.connect(ClusterConfig("guide", parse_addresses(server.url), credentials)) is None
+    assert host.window.live is not None
+    return host.window.live
+
+
+def says(host: WindowHost, text: str) -> Callable[[], bool]:
+    return lambda: text in " ".join(host.window.panels.header.headline)
+
+
+@pytest.fixture
+async def monitor(host: WindowHost, server: GuideServer, until: Until) -> Monitor:
+    connected = await connect(host, server)
+    await until(says(host, "node1 is leader in term 5"))
+    return connected
+
+
+async def test_not_connected_counts_from_the_end_of_the_connection(
+    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+) -> None:
+    await server.stop()
+    await until(lambda: monitor.state.gaps != () and says(host, "Not connected")())
+    state, ended_ns = monitor.state, monitor.state.gaps[0].since_ns
+    problem = ProblemTracker().update(state.observers.values(), ended_ns)
+    assert plain(headline_of(state, state.health, problem, ended_ns + 3 * NS).duration) == "for 3 s"
+    assert says(host, "It is unknown whether writes work.")()
+
+
+async def test_election_during_a_gap_happened_by_the_reconnect(
+    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+) -> None:
+    await server.stop()
+    await until(says(host, "Not connected"))
+    server.status |= {"state": "Follower", "leader": "node2", "term": 6}
+    server.is_running = True
+    monitor.reconnect_now()
+    await until(lambda: "node2 became leader, term 6 (by this time)" in timeline(host.window))
+
+
+async def test_tile_follows_state_changes_without_statuses(
+    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+) -> None:
+    tiles = host.window.panels.nodes.tiles
+    monitor.subscribe(frozenset({Topic.STATE_CHANGES, Topic.PEER_CHANGES}))
+    await until(says(host, "Status is turned off"))
+    await until(lambda: tiles["node1"].tile.state == "Leader")
+    await server.push("state_change", {"old_state": "Leader", "new_state": "Follower", "term": 6})
+    await until(lambda: tiles["node1"].tile.state == "Follower")
+    monitor.subscribe(frozenset())
+    await until(lambda: tiles["node1"].tile.state == "was follower")
+
+
+async def test_adding_a_gateway_keeps_the_history(
+    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+) -> None:
+    window, banner = host.window, host.window.panels.banner
+    await server.push("error", EXAMPLES["error"])
+    await until(lambda: "Failed to retrieve" in timeline(window) and banner.add.isVisible())
+    journal = monitor.history
+    async with guide_server() as second:
+        second.status |= {"node_id": "node2", "state": "Follower", "peers": ["node1", "node3"]}
+        banner.addresses.setText(second.url)
+        click(banner.add)
+        await until(says(host, "The state of node3 is unknown"))
+        assert [(cluster.monitor or monitor).history for cluster in host.opened] == [journal]
+        await until(lambda: "Failed to retrieve" in timeline(window))
+
+
+async def test_successful_login_logs_no_failure(monitor: Monitor, caplog: pytest.LogCaptureFixture) -> None:
+    assert not [record.message for record in caplog.get_records("setup") if record.levelno >= logging.WARNING]
+
+
+@pytest.mark.parametrize(
+    ("token", "sentence"),
+    [(jwt.encode({"exp": time.time() - 60}, "k" * 32), "The token has expired"), ("opaque", "The token was refused")],
+    ids=["expired", "opaque"],
+)
+async def test_refused_token_does_not_blame_the_password(
+    host: WindowHost, server: GuideServer, until: Until, token: str, sentence: str
+) -> None:
+    await connect(host, server, Credentials(token=token))
+    await until(says(host, sentence))
+
+
+@pytest.mark.parametrize("credentials", [Credentials(), LOGIN])
+async def test_server_without_authentication_works(
+    host: WindowHost, server: GuideServer, until: Until, credentials: Credentials
+) -> None:
+    server.has_login = False
+    await connect(host, server, credentials)
+    await until(says(host, "node1 is leader in term 5"))
+
+
+async def test_server_that_requires_a_login_opens_the_dialog(
+    host: WindowHost, server: GuideServer, until: Until
+) -> None:
+    await connect(host, server, Credentials())
+    dialog = await opened(host.window, ConnectDialog, until)
+    click(dialog.accept_button)
+    await until(lambda: dialog.test.summary.title == "Login required")
+    dialog.reject()
+    await until(says(host, "The server requires a login"))
+
+
+async def test_frame_can_have_one_message_per_line_or_one_on_several_lines(
+    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+) -> None:
+    first, second = (message_text("error", {"error": text}) for text in ("first", "second"))
+    await server.send(f"{first}\r\n{second}\n")
+    await server.send(message_text("error", {"error": "third"}, indent=2))
+    await until(lambda: "third" in timeline(host.window))
+    assert [text in timeline(host.window) for text in ("first", "second")] == [True, True]
+    assert not monitor.state.not_understood_text
+
+
+async def test_what_is_not_understood_is_counted_in_the_top_bar(
+    host: WindowHost, server: GuideServer, monitor: Monitor, until: Until
+) -> None:
+    await server.send("{")
+    await server.push("rebalance", {})
+    await server.push("custom_metrics", EXAMPLES["custom_metrics"] | {"odd": {"type": "gauge", "value": "high"}})
+    await until(lambda: "3 messages not understood" in plain(host.window.panels.header.live.toolTip()))
