@@ -15,8 +15,15 @@ from helios_desktop.core.model.formatting import plain_numbers
 
 BYTE_ORDER_MARK: Final = "\ufeff"
 """The start of a CSV file. Without it, Excel does not read UTF-8."""
-_FORMULA_STARTS: Final = frozenset("=+-@\t\r\n\uff1d\uff0b\uff0d\uff20")
-"""The last four are the full-width forms of the first four, which Excel also accepts (OWASP)."""
+_SIGNS: Final = "-=+@\uff1d\uff0b\uff0d\uff20"
+"""What a formula begins with. The last four are the full-width forms, which Excel also accepts (OWASP)."""
+_FORMULA: Final = f'(?=[ "]*[{_SIGNS}])'
+_FORMULA_STARTS: Final = {
+    delimiter: re.compile(rf"\A(?=[\t\r\n])|(?:\A|[{others}|\r\n]){_FORMULA}")
+    for delimiter, others in {",": ";\t", "\t": ";,"}.items()
+}
+"""By the delimiter of the file. A spreadsheet that splits at another one ignores the quotes around our cells."""
+_SEPARATOR_IN_JSON: Final = re.compile(f"[;|]{_FORMULA}")
 _CONVERTED: Final = re.compile(
     r"(?!(?:0|[1-9]\d{0,10})\Z)\d+(?:[.,:/-]\d+){0,2}(?:e[+-]?\d+)?", re.IGNORECASE | re.ASCII
 )
@@ -58,16 +65,15 @@ def table_line(cells: Iterable[str | float], delimiter: str = ",") -> str:
     """Return the cells as a line for spreadsheets. An apostrophe keeps a text from being executed as a formula."""
     line = io.StringIO(newline="")
     csv.writer(line, delimiter=delimiter).writerow(
-        _safe_cell(cell) if isinstance(cell, str) else cell for cell in cells
+        _safe_cell(cell, delimiter) if isinstance(cell, str) else cell for cell in cells
     )
     return line.getvalue()
 
 
-def _safe_cell(text: str) -> str:
+def _safe_cell(text: str, delimiter: str) -> str:
     """Return a text that Excel neither cuts into two rows nor executes as a formula."""
-    if len(text) > _MAX_CELL_LENGTH:
-        text = text[: _MAX_CELL_LENGTH - 2] + "…"
-    return f"'{text}" if text[:1] in _FORMULA_STARTS else text
+    text = _FORMULA_STARTS[delimiter].sub(r"\g<0>'", text)
+    return text if len(text) <= _MAX_CELL_LENGTH else text[: _MAX_CELL_LENGTH - 1] + "…"
 
 
 def _as_text(name: str) -> str:
@@ -75,4 +81,5 @@ def _as_text(name: str) -> str:
 
 
 def _as_json(value: object) -> str:
-    return msgspec.json.encode(value).decode()
+    """Return JSON in which an escape takes the place of the apostrophe, so that its value stays the same."""
+    return _SEPARATOR_IN_JSON.sub(lambda found: f"\\u{ord(found[0]):04x}", msgspec.json.encode(value).decode())

@@ -12,7 +12,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line
+from helios_desktop.core.export.csv_columns import CSV_COLUMNS, csv_header, csv_line, table_line
 from helios_desktop.core.export.events_file import (
     Format,
     log_line,
@@ -79,12 +79,24 @@ def test_csv_cell_is_never_a_formula(start: str) -> None:
     assert not any(cell.startswith(STARTS) for cell in row.values())
 
 
+@pytest.mark.parametrize("separator", ",;\t|")
+@pytest.mark.parametrize("before", [",", ";", "\t", "|", "\n", "\r", '";"', "; ", ";;"])
+def test_csv_has_no_formula_whichever_separator_the_spreadsheet_uses(separator: str, before: str) -> None:
+    text = "disk" + "".join(f"{before}{sign}1+2" for sign in "=+-@\uff1d")
+    event = Event("error", 5, "", text, text, ServerError(text), Observation("o", 1, 5, Kind.FRAME, "x"))
+    line = csv_line(row_of_event(event, {}), UTC)
+    for written in (line, table_line(("Time", text), "\t")):
+        rows = csv.reader(io.StringIO(written, newline=""), delimiter=separator)
+        assert [cell for row in rows for cell in row if cell.lstrip(' "').startswith(tuple("=+-@\uff1d"))] == []
+    assert json.loads(row_of(line)["data"]) == {"error": text}
+
+
 @given(st.text())
 def test_csv_preserves_any_text(text: str) -> None:
     text = text.replace("\x00", "")
     event = Event("error", 5, "", text, "", ServerError(text), Observation("o", 1, 5, Kind.FRAME, "x"))
     row = row_of(csv_line(row_of_event(event, {}), UTC))
-    assert row["reported_by"].removeprefix("'") == text.removeprefix("'")
+    assert row["reported_by"].replace("'", "") == text.replace("'", "")
     assert json.loads(row["data"]) == {"error": text}
 
 
