@@ -13,10 +13,12 @@ from aiohttp import hdrs
 
 from helios_desktop.core.model.formatting import age_text, size_text
 from helios_desktop.core.model.json_codec import decode_as, encode
-from helios_desktop.core.model.messages import Malformed
+from helios_desktop.core.model.messages import Malformed, ServerError, Unknown
 from helios_desktop.core.model.observation import Cause, Diagnosis
 from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.helios.codec import Envelope, decode, decode_body
 from helios_desktop.core.sources.helios.rest import (
+    BODY_TYPES,
     RAFT_NOT_ENABLED,
     RECORDING_PATH,
     REFRESH_PATH,
@@ -51,6 +53,7 @@ _MAX_BODY_BYTES: Final = 64 * 1024
 _CHUNK_BYTES: Final = 256 * 1024
 _LOGIN_REJECTED: Final = frozenset({401, 403, 423})
 """Some gateways respond with 403 or 423 if the account is locked."""
+_FIELD_NAMES: Final = ("type", "data", *Envelope.__struct_fields__, *ServerError.__struct_fields__)
 _DIAGNOSES: Final = {502: Diagnosis.BAD_GATEWAY, 504: Diagnosis.BAD_GATEWAY}
 _CAUSES_BY_STATUS: Final = {
     401: Cause.BAD_CREDENTIALS,
@@ -93,6 +96,7 @@ class GatewayClient:
         self._credentials = endpoint.credentials
         self._node = node
         self._protocols = protocols
+        self._socket_token = ""
         trace = aiohttp.TraceConfig()
         trace.on_request_headers_sent.append(self._on_headers_sent)
         self._http = HttpClient(
@@ -136,10 +140,22 @@ class GatewayClient:
             body = await read_whole_body(response, MAX_MESSAGE_BYTES)
         text = body.decode("utf-8", "replace")
         if status == 200 and text.lstrip().startswith("{"):
-            return RestResponse(status, self.redactor.data(text))
+            is_suspect = self.redactor.finds_secret(text)
+            is_error = is_suspect and isinstance(decode_body(BODY_TYPES[call.source], text), Malformed)
+            return RestResponse(status, self.redactor.error(text) if is_error else self.redactor.data(text))
         failure = self._failure_of(response, text)
-        text = failure.detail if is_web_page(response.headers, text) else self.redactor.data(text)
+        text = failure.detail if is_web_page(response.headers, text) else self.redactor.error(text)
         return RestResponse(status, text, failure)
+
+    def without_secrets(self, message: str) -> str:
+        """Return a message of the WebSocket as it may be kept."""
+        if not self.redactor.finds_secret(message):
+            return message
+        frame = decode(message)
+        if not isinstance(frame.body, ServerError | Malformed | Unknown):
+            return self.redactor.data(message)
+        known_type = None if isinstance(frame.body, Unknown) else frame.type
+        return self.redactor.error(message, {*_FIELD_NAMES, known_type, frame.timestamp, frame.boot})
 
     async def download_recording(self, token: str, since_ns: int, until_ns: int, path: Path) -> bool:
         """Write a part of a gateway's recording to a new file. Return False, and write none, if it has none.
@@ -176,7 +192,7 @@ class GatewayClient:
 
     async def open_socket(self, token: str, since: str = "") -> aiohttp.ClientWebSocketResponse:
         """Open the WebSocket, resuming after `since` (a `ResumeCursor` as text) if it is not empty."""
-        token = self._checked_token(token)
+        self._socket_token = token = self._checked_token(token)
         self.has_sent_upgrade = False
         return await self._http.open_socket(
             socket_url(self._address, self._node, since),
@@ -201,6 +217,9 @@ class GatewayClient:
             raise CallError(intercepted or Failure(Cause.NOT_HELIOS, f"{path}: not a login response"))
         if not (token.token and token.token.isascii() and token.token.isprintable()):
             raise CallError(Failure(Cause.NOT_HELIOS, f"{path}: the response contains no usable token"))
+        # A socket can outlast any number of tokens.
+        for secret in (self._socket_token, token.token, token.refresh_token or ""):
+            self.redactor.remember(secret)
         return token
 
     def _checked_token(self, token: str) -> str:
@@ -233,7 +252,9 @@ class GatewayClient:
             return replace(failure, retry_after_s=wait_s)
         if status == 200:
             return Failure(Cause.NOT_HELIOS, f"{response.url.path}: not a Helios response", wait_s)
-        text = status_text(status) if is_web_page(response.headers, body) else self.redactor.detail(body)
+        error = decode_as(ServerError, body)
+        said = error.error if isinstance(error, ServerError) and error.error else body
+        text = status_text(status) if is_web_page(response.headers, body) else self.redactor.detail(said)
         failure = _failure_of_status(status, text)
         if response.method == hdrs.METH_POST:  # a login
             if status in _LOGIN_REJECTED:

@@ -3,25 +3,40 @@
 import html
 import json
 import re
-from collections import deque
-from itertools import groupby
+from collections.abc import Collection
 from os.path import commonprefix
 from typing import Final
 from urllib.parse import quote, quote_plus
 
+import msgspec
+
+from helios_desktop.core.model.json_codec import decode_as
+from helios_desktop.core.model.messages import Malformed
 from helios_desktop.core.sources.net.failures import detail_of
 
 _MAX_REMEMBERED: Final = 16
 """Pending responses cannot contain an older token than the last 16."""
 _MAX_SEARCHED_CHARACTERS: Final = 4_096
 """How much of an error is searched for secrets. Far less is shown."""
+_MAX_KEPT_CHARACTERS: Final = 65_536
+"""How much is kept of a message whose strings must be searched one by one."""
+_MAX_FIELDS: Final = 16
+"""How many fields of ordinary data are searched for short secrets."""
 _MAX_MATCHED_CHARACTERS: Final = 100_000
 """A server chooses both its tokens and its errors, and can make them match at each position."""
 _MIN_CHARACTERS: Final = 4
 _MIN_PREFIX_CHARACTERS: Final = 8
 """A matching prefix of this length is hidden, whatever follows it."""
 _MIN_TOKEN_CHARACTERS: Final = 16
-_CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.|\Z)")
+_CUT_OFF: Final = re.compile(r"\s*(…|\.\.\.)")
+_WORD_START: Final = re.compile(r"(?<![^\W_])|(?<=%\w\w)|(?<=\\\w)|(?<=\\u\w{4})")
+_STRING: Final = r'"(?:[^"\\]++|\\.)*+"'
+_STRINGS: Final = re.compile(_STRING)
+_TELLING_FIELDS: Final = re.compile(
+    rf'((?:errors?|message|reason|password|token|secret)"\s*+:[\s\[]*+)({_STRING}(?:\s*+,\s*+{_STRING}(?!\s*:))*+)',
+    re.IGNORECASE,
+)
+"""The fields of JSON in which a server reports an error or repeats a login: the end of the name, and the strings."""
 _GO_JSON: Final = {ord(character): f"\\u{ord(character):04x}" for character in "<>&\u2028\u2029"}
 
 
@@ -31,48 +46,99 @@ class Redactor:
     def __init__(self, *secrets: str) -> None:
         """These secrets are always redacted."""
         self._permanent = frozenset[str]().union(*map(_spellings, secrets))
-        self._recent: deque[tuple[str, frozenset[str]]] = deque(maxlen=_MAX_REMEMBERED)
+        self._recent: dict[str, frozenset[str]] = {}
+        self._all = sorted(self._permanent, key=len, reverse=True)
 
     def remember(self, secret: str) -> None:
-        """Redact another secret, such as the token from a login, until `_MAX_REMEMBERED` newer ones follow."""
-        if all(secret != known for known, _spellings in self._recent):
-            self._recent.append((secret, _spellings(secret)))
+        """Redact another secret, such as the token from a login, until `_MAX_REMEMBERED` others follow."""
+        self._recent[secret] = self._recent.pop(secret, frozenset()) or _spellings(secret)
+        if len(self._recent) > _MAX_REMEMBERED:
+            del self._recent[next(iter(self._recent))]
+        self._all = sorted(self._permanent.union(*self._recent.values()), key=len, reverse=True)
+
+    def finds_secret(self, text: str) -> bool:
+        """Return whether the text may contain a secret, or the beginning of one."""
+        return self._hide(text) != text
 
     def detail(self, text: str) -> str:
         """Return an error text on one short line, without secrets, also if only their beginning is in it."""
-        text = text[:_MAX_SEARCHED_CHARACTERS]
-        hidden: set[int] = set()
+        # Its end may be where the server has cut it off.
+        return detail_of(self._hide(text[:_MAX_SEARCHED_CHARACTERS] + " …").removesuffix(" …"))
+
+    def error(self, text: str, kept: Collection[str | None] = ()) -> str:
+        """Return an error, or a message that was not understood, without secrets of any length.
+
+        JSON remains valid unless it is very long, and its strings that are in `kept` stay as they are.
+        """
+        if not self.finds_secret(text):
+            return text
+        if len(text) > _MAX_KEPT_CHARACTERS:
+            return self._hide(text[:_MAX_KEPT_CHARACTERS] + "…")
+        if isinstance(decode_as(msgspec.Raw, text), Malformed):
+            return self._hide(text)
+        return self._hide_in_strings(text, kept)
+
+    def data(self, text: str) -> str:
+        """Return JSON without long secrets, such as tokens, and without any secret in `_TELLING_FIELDS`.
+
+        Elsewhere a short password stays, because it can be a word of any status, such as the name of a node.
+        """
+        if not self.finds_secret(text):
+            return text
+        for secret in self._all:
+            if len(secret) >= _MIN_TOKEN_CHARACTERS:
+                text = text.replace(secret, "…")
+        return _TELLING_FIELDS.sub(lambda field: field[1] + self._hide_in_strings(field[2]), text, count=_MAX_FIELDS)
+
+    def _hide_in_strings(self, text: str, kept: Collection[str | None] = ()) -> str:
+        def hide(found: re.Match[str]) -> str:
+            string = decode_as(str, found[0])
+            if isinstance(string, Malformed):
+                return self._hide(found[0])
+            hidden = string if string in kept else self._hide(string)
+            return found[0] if hidden == string else json.dumps(hidden, ensure_ascii=False)
+
+        # The limit on matches must hold for all strings together.
+        is_searchable = len(text) <= _MAX_KEPT_CHARACTERS and self._hide(text) != "…"
+        return _STRINGS.sub(hide, text) if is_searchable else '"…"'
+
+    def _hide(self, text: str) -> str:
+        spans: list[tuple[int, int]] = []
         matched = 0
-        for secret in self._all():
+        for secret in self._all:
             start = -1
             while (start := text.find(secret[:_MIN_CHARACTERS], start + 1)) >= 0:
                 length = len(commonprefix([secret, text[start : start + len(secret)]]))  # noqa: RUF071 - no paths
                 matched += length
                 if matched > _MAX_MATCHED_CHARACTERS:
                     return "…"
-                if length >= min(len(secret), _MIN_PREFIX_CHARACTERS) or _CUT_OFF.match(text, start + length):
-                    hidden.update(range(start, start + length))
-        runs = groupby(range(len(text)), hidden.__contains__)
-        return detail_of("".join("…" if is_hidden else "".join(text[at] for at in run) for is_hidden, run in runs))
+                if _is_secret(secret, text, start, start + length):
+                    spans.append((start, start + length))
+        parts: list[str] = []
+        shown = 0
+        for start, end in sorted(spans):
+            if start > shown or not parts:
+                parts += [text[shown:start], "…"]
+            shown = max(shown, end)
+        return "".join(parts) + text[shown:]
 
-    def data(self, text: str) -> str:
-        """Return a response without long secrets, such as tokens. A short password can be a word of any status."""
-        for secret in sorted(self._all(), key=len, reverse=True):
-            if len(secret) >= _MIN_TOKEN_CHARACTERS:
-                text = text.replace(secret, "…")
-        return text
 
-    def _all(self) -> frozenset[str]:
-        return self._permanent.union(*(spellings for _secret, spellings in self._recent))
+def _is_secret(secret: str, text: str, start: int, end: int) -> bool:
+    """Return whether this part of the text, with which the secret begins, is more than a chance match."""
+    if end - start >= _MIN_PREFIX_CHARACTERS:
+        return True
+    if end - start < len(secret):
+        return _CUT_OFF.match(text, end) is not None
+    # "node1" is not in "node10", and a few letters end many words.
+    is_word_start = len(secret) >= _MIN_CHARACTERS or _WORD_START.match(text, start) is not None
+    return is_word_start and not text[end : end + 1].isalnum()
 
 
 def _spellings(secret: str) -> frozenset[str]:
     """Return the secret as it is, and escaped up to twice: a request in JSON can be quoted in an error in JSON."""
     if not secret:
         return frozenset()
-    # A few letters occur in any text, but not in the quotes that they have in a login.
-    once = _escaped(secret if len(secret) >= _MIN_CHARACTERS else f'"{secret}"')
-    return frozenset(twice for text in once for twice in _escaped(text) if twice)
+    return frozenset(twice for text in _escaped(secret) for twice in _escaped(text) if twice)
 
 
 def _escaped(text: str) -> set[str]:

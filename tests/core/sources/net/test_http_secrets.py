@@ -114,6 +114,12 @@ async def test_password_that_a_server_repeats_is_redacted(source: str, repeat: C
     assert not any(part in detail for part in ("Zq", "Kv9j", "Yp3m"))
 
 
+async def test_short_password_in_the_errors_of_a_status_is_redacted() -> None:
+    member = FakeMember({"version": "3.5", "errors": ["no", "root:3.5 failed"]})
+    async with member.serving(), client_of(member.endpoint(Credentials("root", "3.5"))) as client:
+        assert json.loads(await client.read(Call.STATUS)) == {"version": "3.5", "errors": ["no", "root:… failed"]}
+
+
 async def test_token_that_a_member_repeats_is_redacted() -> None:
     member = FakeMember({"version": f"got {TOKEN}"}, GRPCError(Status.INTERNAL, f"got {TOKEN}"))
     member.has_users = True
