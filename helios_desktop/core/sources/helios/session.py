@@ -4,7 +4,6 @@ import asyncio
 import contextlib
 import logging
 from collections import deque
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -12,7 +11,7 @@ from typing import Final
 
 import aiohttp
 
-from helios_desktop.core.model.messages import Body, Pong
+from helios_desktop.core.model.messages import Body
 from helios_desktop.core.model.observation import (
     Cause,
     ConnectionChange,
@@ -24,7 +23,6 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
-from helios_desktop.core.sources.helios.codec import decode
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -51,9 +49,10 @@ from helios_desktop.core.sources.helios.connection_io import (
     Wake,
     parse_resume_cursor,
 )
+from helios_desktop.core.sources.helios.handover import MAX_WAITING_BYTES, Handover
 from helios_desktop.core.sources.helios.rest import calls_for, token_expiry_s
-from helios_desktop.core.sources.helios.subscription import PING_FRAME
-from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S
+from helios_desktop.core.sources.helios.subscription import PING_FRAME, subscribe_frame
+from helios_desktop.core.sources.helios.timers import MIN_SOCKET_AGE_S, RECEIVE_TIMEOUT_S
 from helios_desktop.core.sources.net.endpoint import Endpoint
 from helios_desktop.core.sources.net.failures import CallError, Failure, detail_of
 from helios_desktop.core.sources.source import SessionOptions
@@ -87,8 +86,9 @@ class LiveSocket:
     has_message: whether a message was received
     is_relay:    the gateway passes on its observations
     last_text:   the last accepted message
-    renewal:     opens `successor` with a renewed token; None unless that is under way
-    overlap:     the messages since the last renewal began, which the gateway may have sent on both sockets
+    renewal:     opens `successor` with a renewed token, and reads it; None unless that is under way
+    is_ready:    set while `successor` is open and has delivered a message
+    handover:    that of the last renewal, unless it failed
     """
 
     epoch: int
@@ -99,7 +99,8 @@ class LiveSocket:
     last_text: str = ""
     renewal: asyncio.Task[None] | None = None
     successor: aiohttp.ClientWebSocketResponse | None = None
-    overlap: set[str] = field(default_factory=set)
+    is_ready: asyncio.Event = field(default_factory=asyncio.Event)
+    handover: Handover | None = None
     closing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def send(self, text: str) -> None:
@@ -118,14 +119,12 @@ class LiveSocket:
         async with self.closing:
             await asyncio.gather(*(_close(ws) for ws in (self.ws, self.successor) if ws is not None))
 
-    def is_repeat(self, text: str) -> bool:
-        """Return whether this message has already arrived on the socket that the last renewal replaced."""
-        if self.renewal is not None:
-            self.overlap.add(text)
-        elif text in self.overlap:
-            self.overlap.remove(text)
-            return True
-        return False
+    def text_of(self, message: aiohttp.WSMessage, gateway: GatewayClient) -> str | None:
+        """Return the text of a frame without secrets; None if the socket has ended instead."""
+        if message.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
+            return None
+        text = message.data if isinstance(message.data, str) else message.data.decode("utf-8", "replace")
+        return gateway.redactor.data(text) if self.is_relay else gateway.without_secrets(text)
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
         """Return why the socket was closed. `last` is the message that ended it."""
@@ -395,9 +394,9 @@ class HeliosSession:
         self._opening = None
         self._socket = socket = LiveSocket(epoch, ws, self._now_ns(), ws.protocol in self._relay_protocols)
         self._add_input(SocketOpened(epoch))
-        reason = await self._read_socket(socket, gateway.redactor.data)
+        reason = await self._read_socket(socket, gateway)
         while await self._switch_to_successor(socket):
-            reason = await self._read_socket(socket, gateway.redactor.data)
+            reason = await self._read_socket(socket, gateway)
         reason = Failure(reason.cause, gateway.redactor.detail(reason.detail))
         await socket.close()
         self._socket = None
@@ -412,52 +411,82 @@ class HeliosSession:
         if socket is None or running is None or socket.renewal is not None or self._connection.phase is not Phase.LIVE:
             return
         if not socket.is_relay and parse_resume_cursor(socket.last_text) is None:
-            socket.overlap.clear()
-            socket.renewal = running.group.create_task(self._renew(socket, running.gateway))
+            socket.handover = Handover()
+            socket.renewal = running.group.create_task(self._renew(socket, socket.handover, running.gateway))
 
-    async def _renew(self, socket: LiveSocket, gateway: GatewayClient) -> None:
-        """Open the successor. The pong on the old socket then follows all that was sent only there."""
+    async def _renew(self, socket: LiveSocket, handover: Handover, gateway: GatewayClient) -> None:
+        """Open the successor, and read it until the switch cancels this. If it fails, the old socket stays in use."""
+        cause = Cause.SERVER_CLOSED
         try:
-            socket.successor = await gateway.open_socket(self._connection.token, "")
+            socket.successor = ws = await gateway.open_socket(self._connection.token, "")
+            async with asyncio.timeout(RECEIVE_TIMEOUT_S) as silence:
+                await ws.send_str(subscribe_frame(self._connection.topics))
+                await ws.send_str(PING_FRAME)
+                while (text := socket.text_of(await ws.receive(), gateway)) is not None:
+                    handover.add_new(text, self._now_ns())
+                    if handover.waiting_bytes > MAX_WAITING_BYTES:
+                        raise CallError(Failure(Cause.TOO_SLOW))  # noqa: TRY301 - one more way to fail
+                    if not socket.is_ready.is_set():
+                        silence.reschedule(None)
+                        socket.is_ready.set()
+                        await socket.send(PING_FRAME)  # its pong follows all that was sent only on the old socket
+                    await asyncio.sleep(0)
         except CallError as error:
-            _log.warning("%s: cannot connect with the renewed token (cause: %s)", self._name, error.failure.cause)
-            socket.renewal, socket.overlap = None, set()
-        else:
-            await socket.send(PING_FRAME)
+            cause = error.failure.cause
+        except (aiohttp.ClientError, OSError):
+            cause = Cause.UNREACHABLE
+        _log.warning("%s: the socket with the renewed token failed (cause: %s)", self._name, cause)
+        socket.is_ready.clear()
+        failed, socket.successor, socket.renewal, socket.handover = socket.successor, None, None, None
+        if failed is not None:
+            await _close(failed)
 
     async def _switch_to_successor(self, socket: LiveSocket) -> bool:
-        """Continue on the renewed socket, unseen by the connection. Return False if there is none."""
+        """Continue on the renewed socket, unseen by the connection. Return False if none is ready."""
         if socket.renewal is not None:
-            await socket.renewal
-        if socket.successor is None or not self._connection.is_current(socket.epoch):
+            # A gateway may close the old socket as it accepts the new one. A longer wait would hide a gap.
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(MIN_SOCKET_AGE_S):
+                    await socket.is_ready.wait()
+        renewal, successor, handover, running = socket.renewal, socket.successor, socket.handover, self._running
+        if renewal is None or handover is None or running is None:
             return False
-        old, socket.ws, socket.successor, socket.renewal = socket.ws, socket.successor, None, None
+        renewal.cancel()
+        await asyncio.wait({renewal})
+        if successor is None or not socket.is_ready.is_set() or not self._connection.is_current(socket.epoch):
+            return False
+        running.group.create_task(_close(socket.ws))
+        socket.ws, socket.successor, socket.renewal = successor, None, None
+        socket.is_ready.clear()
+        for text in handover.switch(self._now_ns()):
+            self._pass_on(socket, text, self._now_ns())
         self.subscribe(self._connection.topics)
-        await _close(old)
         return True
 
-    async def _read_socket(self, socket: LiveSocket, redact: Callable[[str], str]) -> Failure:
+    def _pass_on(self, socket: LiveSocket, text: str, at_ns: int) -> None:
+        if socket.is_relay:
+            self._on_relayed(text)
+        else:
+            self._on_observation(Observation(self._name, socket.epoch, at_ns, Kind.FRAME, text))
+        socket.last_text = text
+
+    async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
         """Pass on every frame, without secrets, until the socket closes or can be replaced. Return why."""
         burst, burst_ns = 0, 0
         while True:
             message = await socket.ws.receive()
-            if message.type is aiohttp.WSMsgType.TEXT:
-                text = redact(message.data)
-            elif message.type is aiohttp.WSMsgType.BINARY:
-                text = redact(message.data.decode("utf-8", "replace"))
-            else:
+            text = socket.text_of(message, gateway)
+            if text is None:
                 return socket.close_reason(message)
             if not socket.has_message:
                 socket.has_message = True
                 self._add_input(FirstFrame(socket.epoch))
-            at_ns = self._now_ns()
-            if self._connection.accept_frame(socket.epoch, at_ns) and not socket.is_repeat(text):
-                if socket.is_relay:
-                    self._on_relayed(text)
-                else:
-                    self._on_observation(Observation(self._name, socket.epoch, at_ns, Kind.FRAME, text))
-                socket.last_text = text
-            if socket.successor is not None and type(decode(text).body) is Pong:
+            at_ns, handover, is_old = self._now_ns(), socket.handover, socket.renewal is not None
+            if self._connection.accept_frame(socket.epoch, at_ns) and (
+                handover is None or is_old or handover.is_news(text, at_ns)
+            ):
+                self._pass_on(socket, text, at_ns)
+            if handover is not None and is_old and handover.add_old(text, at_ns):
                 return Failure(Cause.NONE)
             # `receive` does not yield while frames are buffered, so a fast server would block the event loop.
             burst += 1

@@ -4,11 +4,22 @@ import asyncio
 import json
 import time
 
+from aiohttp import web
+
 from helios_desktop.core.model.observation import Kind, Phase
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios.session import HeliosSession
 from helios_desktop.core.sources.net.credentials import Credentials
-from tests.core.sources.helios.small_gateway import SessionWatcher, watched
+from tests.core.sources.helios.small_gateway import (
+    PONG,
+    SessionWatcher,
+    SmallGateway,
+    hold_dumbly,
+    hold_politely,
+    served,
+    watched,
+)
+from tests.core.sources.helios.test_handover import uptime
 from tests.guide_server import PASSWORD, USERNAME, guide_server
 
 LOGIN = Credentials(USERNAME, PASSWORD)
@@ -43,6 +54,52 @@ async def test_each_message_arrives_once_while_tokens_are_renewed() -> None:
             assert received() == list(range(1, sent + 1))
             assert {change.phase for change in watcher.changes[since:]} == {Phase.LIVE}
             assert {observation.epoch for observation in watcher.seen if observation.kind is Kind.FRAME} == {1}
+
+
+async def start_renewal(watcher: SessionWatcher, session: HeliosSession) -> None:
+    """Advance the clock to the renewal of a token of 10 s."""
+    await watcher.until_phase(Phase.LIVE)
+    watcher.jump(session, 9)
+
+
+async def test_what_waited_on_the_new_socket_does_not_turn_back_the_uptime() -> None:
+    gateway, sockets = SmallGateway(), []
+    gateway.expires_in = 10
+
+    async def hold(ws: web.WebSocketResponse, _request: web.Request) -> None:
+        sockets.append(ws)
+        gateway.expires_in = 900
+        await ws.send_str(uptime(len(sockets), len(sockets)))
+        if len(sockets) == 2:
+            await sockets[0].send_str(uptime(3, 3))
+            await sockets[0].close()
+            await ws.send_str(uptime(4, 4))
+        await hold_dumbly(ws, _request)
+
+    gateway.hold = hold
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        await start_renewal(watcher, session)
+        await watcher.until(lambda: uptime(4, 4) in watcher.texts(Kind.FRAME) or watcher.changes[-1].attempt > 0)
+        assert watcher.texts(Kind.FRAME) == [uptime(second, second) for second in (1, 3, 4)]
+
+
+async def test_old_socket_stays_if_the_new_one_is_closed_without_a_message() -> None:
+    gateway, sockets = SmallGateway(), []
+    gateway.expires_in = 10
+
+    async def hold(ws: web.WebSocketResponse, request: web.Request) -> None:
+        sockets.append(ws)
+        gateway.expires_in = 900
+        await (hold_politely(ws, request) if len(sockets) == 1 else ws.close())
+
+    gateway.hold = hold
+    async with served(gateway) as address, watched(address) as (watcher, session):
+        await start_renewal(watcher, session)
+        await gateway.left.wait()
+        for text in (PONG, uptime(1, 1)):
+            await sockets[0].send_str(text)
+        await watcher.until(lambda: uptime(1, 1) in watcher.texts(Kind.FRAME) or watcher.changes[-1].attempt > 0)
+        assert (watcher.changes[-1].phase, len(sockets)) == (Phase.LIVE, 2)
 
 
 async def test_socket_of_an_opaque_token_is_kept() -> None:

@@ -1,0 +1,89 @@
+"""Joins the messages of two sockets into one stream, when a session moves to a socket with a renewed token. Pure."""
+
+from collections import defaultdict
+from typing import Final, NamedTuple
+
+from helios_desktop.core.model.messages import CustomMetrics, Latency, Pong, Status, Uptime
+from helios_desktop.core.model.timestamps import NS, parse_timestamp
+from helios_desktop.core.sources.helios.codec import decode
+from helios_desktop.core.sources.helios.timers import RECEIVE_TIMEOUT_S
+
+MAX_WAITING_BYTES: Final = 16 * 1024 * 1024
+_OVERHEAD_BYTES: Final = 256
+_MAX_LAG_NS: Final = int(RECEIVE_TIMEOUT_S * NS)
+"""How far one socket is assumed to be behind the other, at most."""
+_STATES: Final = (Status, Latency, Uptime, CustomMetrics)
+"""A gateway may make these for each socket on its own, so that they differ. An older one would turn back the state."""
+
+
+class _Message(NamedTuple):
+    """`sent_ns` is by the gateway's clock, 0 if unknown. It may have only whole seconds; `number` is the arrival."""
+
+    sent_ns: int
+    number: int
+    kind: type
+    content: int
+
+
+class Handover:
+    """The old socket is passed on until it has caught up with the new one, whose messages wait meanwhile.
+
+    Of the new socket, only that counts which the old one has neither delivered nor overtaken.
+
+    waiting_bytes: about the memory that the waiting messages take
+    """
+
+    def __init__(self) -> None:
+        self.waiting_bytes = 0
+        self._count = 0
+        self._waiting: list[tuple[_Message, str]] = []
+        self._delivered: defaultdict[int, list[int]] = defaultdict(list)  # `sent_ns` by `content`
+        self._last = _Message(0, 0, Pong, 0)  # of the old socket
+        self._until_ns = 0
+
+    def add_old(self, text: str, now_ns: int) -> bool:
+        """Note a message of the old socket. Return whether all that was sent only there has arrived."""
+        message = self._read(text)
+        if message.kind is not Pong:
+            self._delivered[message.content].append(message.sent_ns)
+            self._last = message
+        if not self._waiting:
+            return False
+        ahead_ns = message.sent_ns - self._waiting[0][0].sent_ns
+        is_answer = message.kind is Pong and (ahead_ns >= 0 or not message.sent_ns)
+        return is_answer or ahead_ns >= NS or now_ns > self._until_ns
+
+    def add_new(self, text: str, now_ns: int) -> None:
+        """Keep a message of the new socket until `switch`."""
+        message = self._read(text)
+        if not self._waiting:
+            # A gateway greets a socket with its state, which can be older than all that the old socket brought since.
+            message, self._until_ns = message._replace(number=0), now_ns + _MAX_LAG_NS
+        self._waiting.append((message, text))
+        self.waiting_bytes += len(text) + _OVERHEAD_BYTES
+
+    def switch(self, now_ns: int) -> list[str]:
+        """End the old socket's turn. Return those of the waiting messages that are news."""
+        waiting, self._waiting, self._until_ns = self._waiting, [], now_ns + _MAX_LAG_NS
+        return [text for message, text in waiting if message.kind is not Pong and self._take(message)]
+
+    def is_news(self, text: str, now_ns: int) -> bool:
+        """Return whether to pass on a message that the new socket delivers after `switch`."""
+        return now_ns > self._until_ns or self._take(self._read(text))
+
+    def _take(self, message: _Message) -> bool:
+        twins = self._delivered.get(message.content, [])
+        for index, sent_ns in enumerate(twins):
+            if abs(sent_ns - message.sent_ns) <= NS:  # a gateway may read its clock for each socket
+                del twins[index]
+                if message.content == self._last.content and not twins:
+                    self._last = self._last._replace(sent_ns=0, number=0)  # all that follows is newer
+                return False
+        if message.kind in _STATES:
+            return (message.sent_ns, message.number) > (self._last.sent_ns, self._last.number)
+        return not 0 < message.sent_ns < self._last.sent_ns
+
+    def _read(self, text: str) -> _Message:
+        frame = decode(text)
+        self._count += 1
+        return _Message(parse_timestamp(frame.timestamp) or 0, self._count, type(frame.body), hash(repr(frame.body)))

@@ -1,0 +1,56 @@
+"""Which messages of two sockets are passed on."""
+
+import json
+
+import pytest
+
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.sources.helios.handover import Handover
+
+
+def message(message_type: str, second: float | None, **data: object) -> str:
+    stamp = {} if second is None else {"timestamp": f"2026-01-01T00:00:{second:06.3f}Z"}
+    return json.dumps({"type": message_type, "data": data} | stamp)
+
+
+def uptime(second: float | None, age_s: float) -> str:
+    return message("uptime", second, current_uptime=f"{age_s}s")
+
+
+@pytest.mark.parametrize("second", [5, None])
+def test_state_that_waited_while_the_old_socket_went_on_is_dropped_but_an_event_is_not(second: int | None) -> None:
+    handover, event, latest = Handover(), message("snapshot", second, index=1), uptime(second, 5.3)
+    for text in (message("pong", second), uptime(second, 5.1), event):
+        handover.add_new(text, 0)
+    assert not handover.add_old(uptime(second, 5.2), 0)
+    handover.add_new(latest, 0)
+    assert handover.switch(0) == [event, latest]
+
+
+def test_what_follows_the_last_message_of_the_old_socket_is_news_also_within_its_second() -> None:
+    handover = Handover()
+    for text in (message("pong", 5), uptime(5, 5.1), uptime(5, 5.2)):
+        handover.add_new(text, 0)
+    handover.add_old(uptime(5, 5.1), 0)
+    assert handover.switch(0) == [uptime(5, 5.2)]
+
+
+def test_old_socket_that_lags_is_read_until_it_has_caught_up() -> None:
+    handover, ahead = Handover(), uptime(7, 7)
+    handover.add_new(uptime(5, 5), 0)
+    handover.add_new(ahead, 0)
+    assert not handover.add_old(message("pong", 3), 0)  # that of an earlier ping
+    assert not handover.add_old(uptime(4, 4), 0)
+    assert handover.add_old(uptime(6, 6), 0)
+    assert handover.switch(0) == [ahead]
+
+
+def test_new_socket_that_lags_repeats_nothing_and_loses_no_repetition() -> None:
+    handover = Handover()
+    handover.add_new(message("pong", 1), 0)
+    handover.add_old(message("error", 3, error="full"), 0)
+    assert handover.switch(0) == []
+    assert not handover.is_news(uptime(2, 2), 0)
+    assert not handover.is_news(message("error", 3.001, error="full"), 0)
+    assert handover.is_news(message("error", 3.002, error="full"), 0)
+    assert handover.is_news(uptime(2, 60), 60 * NS)  # the gateway's clock was set back
