@@ -36,7 +36,7 @@ from helios_desktop.core.model.json_codec import DECODE_ERRORS
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of
 from helios_desktop.core.sources.net.retry import Backoff
-from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.root import check_trusted
 from helios_desktop.core.system.tasks import keep_running
 from helios_desktop.core.system.threads import in_thread
@@ -269,12 +269,8 @@ def _read(path: Path) -> NotificationLog:
 def _write(path: Path, log: NotificationLog) -> None:
     data = msgspec.json.encode(log).ljust(_RESERVED_BYTES)
     check_trusted(path)
-    path.parent.mkdir(parents=True, exist_ok=True)
     try:
-        with AtomicFile(path) as target:
-            target.file.write(data)
-            target.sync()
-            target.commit()
+        write_atomically(path, data)
     except OSError:
         if not path.is_file() or len(data) > path.stat().st_size:
             raise

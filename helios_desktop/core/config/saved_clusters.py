@@ -32,13 +32,13 @@ from helios_desktop.core.config.toml_file import (
     unknown_key,
     with_changes,
     without_table,
-    write_atomically,
 )
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
 from helios_desktop.core.sources.net.credentials import OPAQUE_TOKEN_LIFE_S
 from helios_desktop.core.sources.registry import accepts_tokens
+from helios_desktop.core.system.atomic_file import write_atomically
 
 FILE: Final = "profiles.toml"
 _SECTION: Final = "profiles"
@@ -166,7 +166,7 @@ class SavedClusters:
         """Put a removed cluster back: exactly as it was, or at the end if the file was changed since."""
         with file_lock(self.path, self._write_error):
             if self._read() == removal.after:
-                write_atomically(self.path, removal.before)
+                write_atomically(self.path, removal.before.encode())
             elif self.by_id(saved_cluster.id) is None:
                 self._save(saved_cluster)
             else:
@@ -196,7 +196,7 @@ class SavedClusters:
             raise SavedClusterError(
                 f"Cannot change {self.path}: {error}. The file was not changed; edit it in an editor."
             ) from None
-        write_atomically(self.path, changed)
+        write_atomically(self.path, changed.encode())
         return FileEdit(text, changed)
 
     def _read(self) -> str:

@@ -15,8 +15,8 @@ from helios_desktop.core.config.toml_file import (
     read_config_text,
     with_changes,
     with_entry,
-    write_atomically,
 )
+from helios_desktop.core.system.atomic_file import write_atomically
 
 FILE: Final = "settings.toml"
 INTRODUCTION: Final = (
@@ -59,13 +59,13 @@ class SettingsFile:
                 raise SettingsError(str(error)) from None
             except EditError as error:
                 raise self._error(f"{error}; fix it in an editor") from None
-            write_atomically(self.path, changed)
+            write_atomically(self.path, changed.encode())
 
     def begin(self) -> None:
         """Create the file with an explanation of every setting, if there is none, so that an editor can open it."""
         with file_lock(self.path, self._permission_error):
             if not self.path.exists():
-                write_atomically(self.path, example_text(Settings, INTRODUCTION))
+                write_atomically(self.path, example_text(Settings, INTRODUCTION).encode())
 
     def _permission_error(self, reason: str) -> SettingsError:
         return self._error(f"{reason}; check the folder's permissions")

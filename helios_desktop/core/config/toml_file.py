@@ -2,9 +2,7 @@
 
 import contextlib
 import difflib
-import os
 import re
-import tempfile
 import tomllib
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import takewhile
@@ -13,7 +11,7 @@ from typing import Any, Final
 
 import platformdirs
 
-from helios_desktop.core.system.root import UntrustedError, check_trusted, keep_permissions, resolve_output
+from helios_desktop.core.system.root import UntrustedError, check_trusted, resolve_output
 
 LOCK_TIMEOUT_S: Final = 5.0
 """A change takes some milliseconds."""
@@ -87,30 +85,6 @@ def file_lock(path: Path, make_error: Callable[[str], Exception]) -> Iterator[No
             yield
     except OSError as error:
         raise make_error(error.strerror or str(error)) from None
-
-
-def write_atomically(path: Path, text: str) -> None:
-    """Replace the file in one step and keep its permissions. Only the user can read a new file.
-
-    Raises OSError; the file is unchanged then.
-    """
-    # A link, for example into a repository of dotfiles, remains a link.
-    path = resolve_output(path)
-    temporary = ""
-    try:
-        path.parent.mkdir(parents=True, exist_ok=True)
-        with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.", delete=False) as file:
-            temporary = file.name
-            file.write(text.encode())
-            file.flush()
-            os.fsync(file.fileno())
-            keep_permissions(path, file.fileno())
-        Path(temporary).replace(path)
-    except OSError:
-        if temporary:
-            with contextlib.suppress(OSError):
-                Path(temporary).unlink()
-        raise
 
 
 def parse(text: str) -> dict[str, Any]:

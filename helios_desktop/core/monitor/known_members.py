@@ -22,7 +22,7 @@ from helios_desktop.core.model.messages import MAX_MEMBERS
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.address import Address, AddressError
 from helios_desktop.core.sources.source import Identity
-from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.root import check_trusted
 from helios_desktop.core.system.threads import in_thread
 
@@ -114,8 +114,4 @@ def _read(path: Path) -> dict[str, Identity]:
 
 def _write(path: Path, members: Mapping[str, Identity]) -> None:
     check_trusted(path)
-    path.parent.mkdir(parents=True, exist_ok=True)
-    with AtomicFile(path) as target:
-        target.file.write(msgspec.json.encode(members))
-        target.sync()
-        target.commit()
+    write_atomically(path, msgspec.json.encode(members))

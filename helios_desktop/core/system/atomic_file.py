@@ -28,8 +28,8 @@ class ExportCancelled(ExportError):  # noqa: N818 - a cancelled export is not an
 class AtomicFile:
     """Writes to a temporary file in the same folder, which replaces `path` in `commit`.
 
-    Without `commit` the temporary file is deleted, and an existing file stays unchanged. All methods raise OSError;
-    `write_error` turns it into a sentence.
+    Without `commit` the temporary file is deleted, and an existing file stays unchanged. Only the user can read a
+    new file. All methods raise OSError; `write_error` turns it into a sentence.
     """
 
     def __init__(self, path: Path) -> None:
@@ -38,8 +38,9 @@ class AtomicFile:
         self.file: IO[bytes]
 
     def __enter__(self) -> Self:
-        self.file = beside(self._path, ".part").open("xb")
-        self._temporary = Path(self.file.name)
+        temporary = beside(self._path, ".part")
+        self.file = open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, 0o600))
+        self._temporary = temporary
         return self
 
     def write(self, text: str) -> None:
@@ -66,6 +67,15 @@ class AtomicFile:
             self.file.close()
         if self._temporary is not None:
             self._temporary.unlink(missing_ok=True)
+
+
+def write_atomically(path: Path, content: bytes) -> None:
+    """Write a whole file with `AtomicFile`, and create its folder if necessary. Raises OSError."""
+    resolve_output(path).parent.mkdir(parents=True, exist_ok=True)
+    with AtomicFile(path) as target:
+        target.file.write(content)
+        target.sync()
+        target.commit()
 
 
 def check_writable(path: Path) -> None:

@@ -24,9 +24,8 @@ from helios_desktop.core.journal.files import RecordingError
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.sources.net.endpoint import Ask, Question
-from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.process import exit_signals
-from helios_desktop.core.system.root import resolve_output
 from helios_desktop.core.system.tasks import Tasks, uninterrupted
 from helios_desktop.core.system.unexpected_errors import ErrorReporter
 from helios_desktop.core.system.version import PROGRAM
@@ -248,11 +247,7 @@ def _save_picture(window: MainWindow, path: Path) -> None:
     if not QImageWriter(picture, os.fsencode(path.suffix[1:].lower())).write(window.grab().toImage()):
         raise _not_written(path, "the file name does not end in .png")
     try:
-        resolve_output(path).parent.mkdir(parents=True, exist_ok=True)
-        with AtomicFile(path) as target:
-            target.file.write(picture.data().data())
-            target.sync()
-            target.commit()
+        write_atomically(path, bytes(picture.data().data()))
     except OSError as error:
         raise _not_written(path, error.strerror) from None
 

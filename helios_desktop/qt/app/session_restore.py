@@ -13,8 +13,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
-from helios_desktop.core.config.toml_file import write_atomically
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.tasks import report_error
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.app.program import Program
@@ -65,7 +65,7 @@ class SessionFile:
     def write(self, last: LastSession) -> None:
         """Save the session. If the disk is full, the next start only has less to open."""
         with contextlib.suppress(OSError):
-            write_atomically(self.path, msgspec.json.encode(last).decode())
+            write_atomically(self.path, msgspec.json.encode(last))
 
 
 class SessionRestore:

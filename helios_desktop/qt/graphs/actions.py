@@ -22,6 +22,7 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.system.atomic_file import write_atomically, write_error
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
@@ -183,9 +184,9 @@ class GraphActions:
 
     def _write(self, content: bytes, path: str) -> None:
         try:
-            Path(path).write_bytes(content)
+            write_atomically(Path(path), content)
         except OSError as error:
-            text = f"Graph not saved: {error.strerror}. Choose another folder."
+            text = str(write_error(Path(path), error))
             QMessageBox(QMessageBox.Icon.Warning, "Save graph", text, parent=self._panel).open()
 
     # Which graphs

@@ -247,7 +247,7 @@ def test_missing_permission_is_an_error(tmp_path: Path, monkeypatch: pytest.Monk
         raise PermissionError(errno.EACCES, os.strerror(errno.EACCES))
 
     # Real permissions do not work if the tests run as root.
-    monkeypatch.setattr(Path, "open", refuse)
+    monkeypatch.setattr(os, "open", refuse)
     with pytest.raises(ExportError, match="Choose another folder") as caught:
         check_writable(tmp_path / "out")
     assert str(tmp_path / "out") in str(caught.value)

@@ -14,10 +14,10 @@ import pytest
 
 from helios_desktop.core.alerts.channels import DeliveryError, _run
 from helios_desktop.core.config.resolve import ResolveError, _secret_in
-from helios_desktop.core.config.toml_file import FileError, read_config_text, write_atomically
+from helios_desktop.core.config.toml_file import FileError, read_config_text
 from helios_desktop.core.journal.database import open_journal
 from helios_desktop.core.system import root
-from helios_desktop.core.system.atomic_file import AtomicFile
+from helios_desktop.core.system.atomic_file import AtomicFile, write_atomically
 from helios_desktop.core.system.files import WriterLock
 from helios_desktop.core.system.root import UntrustedError, check_opened, is_trusted, resolve_output, use_own_folders
 from helios_gateway.accounts.account_database import AccountDatabase, AccountFileError
@@ -131,7 +131,7 @@ async def test_files_of_another_user_decide_nothing(tmp_path: Path, home: Path) 
     ("write", "planted"),
     [
         (export, "out"),
-        (lambda path: write_atomically(path, "new"), "out"),
+        (lambda path: write_atomically(path, b"new"), "out"),
         (open_journal, "out"),
         (open_journal, "out-wal"),
         (lambda path: WriterLock(path).acquire(), "out.lock"),

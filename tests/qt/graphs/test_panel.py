@@ -1,5 +1,6 @@
 """The graphs: current values, lanes, and what the user can do with them."""
 
+import errno
 import subprocess
 import sys
 from collections.abc import Callable
@@ -13,7 +14,7 @@ import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
 from PySide6.QtGui import QAction, QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
-from PySide6.QtWidgets import QApplication, QFileDialog, QMenu
+from PySide6.QtWidgets import QApplication, QFileDialog, QMenu, QMessageBox
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.cluster.history.series import SeriesStore
@@ -320,6 +321,25 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
     ):
         next(action for action in menu.actions() if action.text() == "Save as CSV…").trigger()
     assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime,'-1+ü node2 (ms)"
+
+
+@pytest.mark.parametrize("label", ["Save as CSV…", "Save as picture…"])
+def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
+    panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, tmp_path: Path, label: str
+) -> None:
+    run(live, 3)
+    view.show(live.monitor)
+    path = tmp_path / "earlier"
+    path.write_text("precious")
+    next(action for action in actions.menu(graph(panel)).actions() if action.text() == label).trigger()
+    (dialog,) = panel.findChildren(QFileDialog)
+    with mock.patch("os.fsync", side_effect=OSError(errno.ENOSPC, "No space left on device")):
+        dialog.fileSelected.emit(str(path))
+    (box,) = panel.findChildren(QMessageBox)
+    assert "the disk is full" in box.text()
+    assert path.read_text() == "precious"
+    box.close()
+    dialog.close()
 
 
 def test_graph_is_copied_as_data_and_as_picture(
