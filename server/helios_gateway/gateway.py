@@ -16,6 +16,8 @@ from urllib.parse import quote
 from aiohttp import hdrs, web
 from aiohttp.typedefs import Handler, Middleware
 
+from helios_desktop.core.model.json_codec import encode
+from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.sources.helios.rest import LOGIN_PATHS
 from helios_desktop.core.system.tasks import Tasks
 from helios_gateway.accounts.accounts import Accounts
@@ -83,6 +85,7 @@ def create_app(
     app = web.Application(
         middlewares=[
             http_protocol.track_requests,
+            _login_errors_in_json,
             _admission(access, health),
             _counting(access, client_limits),
             _errors,
@@ -150,6 +153,16 @@ def _counting(access: AccessPolicy, client_limits: ClientLimits) -> Middleware:
         return response
 
     return count
+
+
+@web.middleware
+async def _login_errors_in_json(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Turn the text of a failed login into `{"error": text}`: the guide's clients parse the response unchecked."""
+    response = await handler(request)
+    if isinstance(response, web.Response) and response.status >= 400 and request.path.endswith(LOGIN_PATHS):
+        response.body = encode(ServerError((response.text or "").strip())) + b"\n"
+        response.content_type = "application/json"
+    return response
 
 
 @web.middleware

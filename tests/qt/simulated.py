@@ -46,8 +46,8 @@ class SimulatedStory:
             self.story.tick()
             self._connect()
             for number, node in enumerate(self.cluster.members()):
-                if self.cluster.is_running(node):
-                    self._frame(node, "latency", self.cluster.latency(node))
+                if self.cluster.is_running(node) and (latency := self.cluster.latency(node)):
+                    self._frame(node, "latency", latency)
                 if (self._second + number) % 5 == 0:
                     self._status(node)
                 if (self._second + number) % 10 == 0 and self.cluster.is_running(node):

@@ -30,7 +30,11 @@ const expanded = new Map();
 // Throws an error with `status` if the gateway refuses the request, and one without if it does not respond.
 async function request(path, options) {
   const response = await fetch(path, { ...options, cache: "no-store", signal: AbortSignal.timeout(TIMEOUT_MS) });
-  if (!response.ok) throw Object.assign(new Error((await response.text()).trim()), { status: response.status });
+  if (!response.ok) {
+    const isJson = response.headers.get("Content-Type")?.startsWith("application/json");
+    const reason = isJson ? (await response.json()).error : (await response.text()).trim();
+    throw Object.assign(new Error(reason), { status: response.status });
+  }
   return response.json();
 }
 

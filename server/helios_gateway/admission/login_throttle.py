@@ -141,6 +141,7 @@ class LoginThrottle:
             case LoginFailure.BUSY:
                 pass
             case LoginFailure():
+                self._rejections.log_wrong_login(address)
                 self._backoff_by_address.add_failure(address, now_s)
                 self._backoff_by_user_and_address.add_failure((name, address), now_s)
                 if not self._is_known(name, address):

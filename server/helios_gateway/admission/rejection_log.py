@@ -32,20 +32,23 @@ class RejectionLog:
     def count_rejection(self, reason: RejectionReason, who: str, why: str) -> None:
         """Count a rejected connection or request."""
         self.metrics.refused[reason] += 1
-        # Expired tokens are normal.
-        self._log_throttled(logging.INFO if reason == "token" else logging.WARNING, f"refused {reason}", who, why)
+        self._log_throttled(f"refused {reason}", who, why)
 
     def count_abuse(self, reason: AbuseReason, who: str, why: str) -> None:
         """Count a violation of a limit on an open socket."""
         self.metrics.abused[reason] += 1
-        self._log_throttled(logging.WARNING, f"abused {reason}", who, why)
+        self._log_throttled(f"abused {reason}", who, why)
 
     def count_rejected_login(self, reason: Literal["limited", "busy"], who: str, why: str) -> None:
         """Count a login that was rejected before its password was checked."""
         self.metrics.logins[reason] += 1
-        self._log_throttled(logging.WARNING, f"login {reason}", who, why)
+        self._log_throttled(f"login {reason}", who, why)
 
-    def _log_throttled(self, level: int, category: str, who: str, why: str) -> None:
+    def log_wrong_login(self, who: str) -> None:
+        """Log a login that failed its check. `AuthService` counts it."""
+        self._log_throttled("login wrong", who, "a login was refused: wrong username or password, or account disabled")
+
+    def _log_throttled(self, category: str, who: str, why: str) -> None:
         now_s = self._now_s()
         throttle = self._throttles.setdefault(category, _LogThrottle(now_s))
         if now_s < throttle.quiet_until_s:
@@ -53,4 +56,4 @@ class RejectionLog:
             return
         suffix = f"; {throttle.suppressed} more since the last message" if throttle.suppressed else ""
         self._throttles[category] = _LogThrottle(now_s + _LOG_INTERVAL_S)
-        _log.log(level, "%s: %s%s", who, why, suffix)
+        _log.warning("%s: %s%s", who, why, suffix)

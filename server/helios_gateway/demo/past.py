@@ -73,6 +73,7 @@ class SimulatedPast:
         for node in cluster.members():
             observer.send_status(node)
             if cluster.is_running(node):
-                observer.send(node, "latency", cluster.latency(node))
+                if latency := cluster.latency(node):
+                    observer.send(node, "latency", latency)
                 if second % _UPTIME_PERIOD_S == 0:
                     observer.send(node, "uptime", cluster.uptime(node))

@@ -55,10 +55,16 @@ _BODY_ERRORS: Final = {
 }
 _GET_ERRORS: Final = {**_TOKEN_ERRORS, 404: "Node not found", 503: "The node is stopped"}
 _RATE_LIMITED: Final = {429: "Rate limit exceeded: wait as long as Retry-After says"}
+_LOGIN_ERRORS: Final = {
+    **_BODY_ERRORS,
+    **_RATE_LIMITED,
+    401: "Wrong username or password",
+    503: "Too many concurrent logins",
+}
 _DESCRIPTION: Final = """\
-Log in, then open the WebSocket at /ws/cluster, whose messages /asyncapi.json describes. Errors are plain text. Those
-with 429 have a Retry-After header, in seconds. Every request can also get 403 if its Host or Origin is not allowed, and
-405 for another method."""
+Log in, then open the WebSocket at /ws/cluster, whose messages /asyncapi.json describes. Errors are plain text, but
+JSON for a login. Those with 429 have a Retry-After header, in seconds. Every request can also get 403 if its Host or
+Origin is not allowed, and 405 for another method."""
 
 
 def components_of(kinds: Iterable[Any]) -> dict[str, Schema]:
@@ -111,6 +117,12 @@ class RevokeResponse(Struct, frozen=True):
 
     ok: bool
     logins: int
+
+
+class LoginErrorResponse(Struct, frozen=True):
+    """The login failed, and `error` is the reason."""
+
+    error: str
 
 
 class FaultErrorResponse(Struct, frozen=True):
@@ -189,7 +201,8 @@ OPERATIONS: Final = (
         (LoginAnswer,),
         LoginRequest,
         (),
-        errors={**_BODY_ERRORS, **_RATE_LIMITED, 401: "Wrong username or password", 503: "Too many concurrent logins"},
+        errors=_LOGIN_ERRORS,
+        error_types=dict.fromkeys(_LOGIN_ERRORS, LoginErrorResponse),
     ),
     Operation(
         (REFRESH_PATH,),

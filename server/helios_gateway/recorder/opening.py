@@ -75,7 +75,8 @@ async def open_clusters(
 
 def _simulated(settings: ClusterSettings) -> WatchedSimulation:
     seed = random.SystemRandom().getrandbits(32) if settings.seed is None else settings.seed
-    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults)
+    # The port serves node1, and only a leader has latencies to show.
+    simulation = Simulation(seed=seed, nodes=settings.nodes, is_calm=not settings.random_faults, favourite="node1")
     description = f"a simulated cluster of {settings.nodes} nodes, seed {seed}, speed {settings.speed:g}"
     return WatchedSimulation(simulation, now_ns=time.time_ns, speed=settings.speed, description=description)
 

@@ -61,9 +61,10 @@ def status(view: NodeView) -> Status:
 # Latency
 
 
-def latency(view: NodeView, now_s: float, wall_ns: WallNs) -> Latency:
-    """Return the body of `latency` in the documented API, for the RPCs that this node has sent since it started."""
-    return Latency(aggregated=latency_by_rpc(view.latency.values()), peers=peer_table(view, now_s, wall_ns))
+def latency(view: NodeView, now_s: float, wall_ns: WallNs) -> Latency | None:
+    """Return the body of `latency`, for the RPCs that this node has sent since it started; None if none had a reply."""
+    aggregated = latency_by_rpc(view.latency.values())
+    return Latency(aggregated=aggregated, peers=peer_table(view, now_s, wall_ns)) if aggregated else None
 
 
 def latency_by_rpc(peers: Iterable[PeerRecord]) -> dict[str, Stats]:

@@ -250,8 +250,8 @@ class SimulatedCluster:
         """Return the body of `status`; if the node is stopped, an error."""
         return response_bodies.status(self._view(node)) if self.is_running(node) else NO_STATUS
 
-    def latency(self, node: str) -> Latency:
-        """Return the body of `latency`, for the RPCs that this node has sent since it started."""
+    def latency(self, node: str) -> Latency | None:
+        """Return the body of `latency`, for the RPCs that this node has sent since it started; None if none."""
         return response_bodies.latency(self._view(node), self._simulation.now_s, self._clock.wall_ns)
 
     def uptime(self, node: str) -> Uptime:

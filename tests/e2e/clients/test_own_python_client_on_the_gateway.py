@@ -35,7 +35,8 @@ async def test_python_client_connects_with_the_token_in_query_or_header(gateway_
         assert (await take(second, "status"))["data"]["node_id"] == "node3"
         await first.send('{"type":"ping"}')
         assert "data" not in await take(first, "pong")
-        await take(second, "latency")
+        await second.send('{"type":"ping"}')
+        await take(second, "pong")
         # Compression was declined, and a native ping is answered.
         assert first.protocol.extensions == []
         await asyncio.wait_for(await first.ping(), 60)

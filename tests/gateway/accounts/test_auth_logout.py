@@ -211,7 +211,7 @@ async def test_disabled_and_unknown_accounts_look_like_a_wrong_password(
     async with serve(accounts=file, is_logged_in=False) as served:
         for name, password in (("ada", SECRET + "x"), ("bob", SECRET), ("eve", SECRET)):
             body = {"username": name, "password": password}
-            assert await ask(served, "POST", "/api/auth/login", json=body) == (401, "Invalid credentials\n")
+            assert await ask(served, "POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
         assert served.gateway.metrics.logins == {"wrong": 2, "disabled": 1}
 
 
@@ -221,7 +221,7 @@ async def test_first_account_revokes_demo_sessions(serve: Serve, file: AccountFi
         command("add", "admin", "--role", "admin")
         assert await end_of(socket) == REVOKED
         body = {"username": "admin", "password": "admin123"}
-        assert await ask(served, "POST", "/api/auth/login", json=body) == (401, "Invalid credentials\n")
+        assert await ask(served, "POST", "/api/auth/login", json=body) == (401, '{"error":"Invalid credentials"}\n')
         await served.log_in("admin", SECRET)
         assert await is_well(await served.open(), served)
 

@@ -28,7 +28,7 @@ async def test_wrong_passwords_cause_a_wait_with_retry_after(
                 assert (await log_in(served, "nobody", "geheim", "192.0.2.1"))[0] == 401
             for _ in range(20):
                 status, body, wait_s = await log_in(served, "admin", "admin123", "192.0.2.1")
-                assert (status, body) == (429, "Too many wrong passwords: try again in 300 s\n")
+                assert (status, body) == (429, '{"error":"Too many wrong passwords: try again in 300 s"}\n')
                 assert wait_s == "300"
             # Each address has free attempts of its own.
             assert (await log_in(served, "nobody", "geheim", "192.0.2.2"))[0] == 401
@@ -114,7 +114,7 @@ async def test_login_rate_limit_applies_to_correct_passwords(serve: Serve, caplo
     async with serve(limits=replace(SLOW, logins_per_s=0.01, logins_burst=2), is_proxied=True) as served:
         answers = [await log_in(served, "admin", "admin123", "192.0.2.1") for _ in range(3)]
         assert [status for status, _, _ in answers] == [200, 200, 429]
-        assert answers[-1][1:] == ("Too many logins: try again in 100 s\n", "100")
+        assert answers[-1][1:] == ('{"error":"Too many logins: try again in 100 s"}\n', "100")
         assert (await log_in(served, "admin", "admin123", "192.0.2.2"))[0] == 200
         assert served.gateway.metrics.logins["limited"] == 1
     assert logged(caplog, "192.0.2.1: too many logins") == 1

@@ -4,10 +4,12 @@ import logging
 
 import pytest
 
+from helios_gateway.admission import rejection_log
 from helios_gateway.admission.limits import Limits, MessageLimits
 from helios_gateway.admission.rejection_log import RejectionLog
 from helios_gateway.metrics.counters import Metrics
 from tests.gateway.seconds_clock import SecondsClock
+from tests.gateway.served import Served
 
 
 def test_rejections_are_counted_and_logged_once_per_second(caplog: pytest.LogCaptureFixture) -> None:
@@ -29,12 +31,17 @@ def test_rejections_are_counted_and_logged_once_per_second(caplog: pytest.LogCap
     assert len(caplog.messages) == 12
 
 
-def test_expired_token_is_not_a_warning(caplog: pytest.LogCaptureFixture) -> None:
-    caplog.set_level(logging.INFO)
-    refusals = RejectionLog(Metrics(), SecondsClock(100.0))
-    refusals.count_rejection("token", "192.0.2.1", "no")
-    refusals.count_rejection("role", "192.0.2.1", "no")
-    assert [record.levelno for record in caplog.records] == [logging.INFO, logging.WARNING]
+async def test_refused_logins_and_tokens_are_warnings_without_what_was_sent(
+    served: Served, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(rejection_log, "_LOG_INTERVAL_S", 3600)
+    for _ in range(3):
+        await served.http.post(f"{served.url}/api/auth/login", json={"username": "typed", "password": "typed"})
+        await served.http.get(f"{served.url}/ws/cluster?token=typed")
+    assert [record.message for record in caplog.records if record.levelno == logging.WARNING] == [
+        "127.0.0.1: a login was refused: wrong username or password, or account disabled",
+        "127.0.0.1: a request has no valid token",
+    ]
 
 
 def test_flooding_client_gets_one_error_per_second_until_disconnected() -> None:

@@ -30,7 +30,7 @@ async def test_the_past_has_one_leader_crash_and_the_live_part_continues_it(tmp_
 
     def on_events(_observation: object, events: tuple[Event, ...]) -> None:
         live.extend(events)
-        if len({event.node for event in live if event.type == "latency"}) == 3:
+        if len({event.node for event in live if event.type == "status"}) == 3:
             is_live.set()
 
     def on_monitor(monitor: Monitor) -> None:

@@ -21,7 +21,7 @@ async def ask(served: Served, method: str, path: str, **options: Any) -> tuple[i
 
 
 @pytest.mark.parametrize("path", ["/api/auth/login", "/api/v1/auth/login"])
-async def test_login_response_is_that_of_the_go_gateway(served: Served, captures: Path, path: str) -> None:
+async def test_login_response_is_that_of_the_go_gateway_but_json(served: Served, captures: Path, path: str) -> None:
     result = json.loads((captures / "rest_auth.json").read_text("utf-8"))
     asked: dict[str, tuple[str, dict[str, Any]]] = {
         "login bad password": ("POST", {"json": {"username": "admin", "password": "x"}}),
@@ -31,8 +31,8 @@ async def test_login_response_is_that_of_the_go_gateway(served: Served, captures
     }
     for case, (method, options) in asked.items():
         status, body, headers = await ask(served, method, path, **options)
-        assert (status, body) == (result[case]["status"], result[case]["body"]), case
-        assert headers["Content-Type"] == PLAIN
+        assert (status, json.loads(body)) == (result[case]["status"], {"error": result[case]["body"].strip()}), case
+        assert headers["Content-Type"].startswith("application/json")
         assert headers["X-Content-Type-Options"] == "nosniff"
     status, body, _ = await ask(served, "POST", path, data=b'{"username":"admin","password":"admin123","more":1}')
     answer = json.loads(body)
@@ -233,7 +233,7 @@ async def test_unknown_host_name_is_rejected(served: Served) -> None:
 
 
 async def test_options_request_without_an_origin_gets_405(served: Served) -> None:
-    assert (await ask(served, "OPTIONS", "/api/auth/login"))[:2] == (405, "Method not allowed\n")
+    assert (await ask(served, "OPTIONS", "/api/auth/login"))[0] == 405
 
 
 async def test_request_log_has_the_path_and_no_secret(served: Served, caplog: pytest.LogCaptureFixture) -> None:
@@ -324,13 +324,13 @@ async def test_unfinished_request_is_disconnected(serve: Serve) -> None:
         writer.write(b"POST /api/auth/login HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{")
         answer = await asyncio.wait_for(reader.read(), 60)
         assert b" 408 " in answer
-        assert answer.endswith(b"Request timed out\n")
+        assert answer.endswith(b'{"error":"Request timed out"}\n')
         writer.close()
 
 
 async def test_too_large_body_is_rejected(served: Served) -> None:
     status, body, _ = await ask(served, "POST", "/api/auth/login", data=b" " * 70_000)
-    assert (status, body) == (413, "Request too large\n")
+    assert (status, body) == (413, '{"error":"Request too large"}\n')
 
 
 async def _leader(served: Served) -> str:

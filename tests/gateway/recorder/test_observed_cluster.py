@@ -30,6 +30,7 @@ from helios_desktop.core.journal.search import Search
 from helios_desktop.core.journal.writer import RecordingGap
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.health import Health
+from helios_desktop.core.model.messages import ServerError
 from helios_desktop.core.model.observation import Cause
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.monitor.clock import make_clock
@@ -50,6 +51,7 @@ from helios_desktop.core.system.tasks import in_background
 from helios_desktop.core.system.version import program_version
 from helios_gateway.accounts.accounts import DEMO_ACCOUNTS
 from helios_gateway.admission.limits import Limits
+from helios_gateway.backend import NodeEvent
 from helios_gateway.config.schema import ClusterSettings
 from helios_gateway.gateway import Gateway, GatewayOptions
 from helios_gateway.recorder import observed_cluster, opening
@@ -165,6 +167,25 @@ async def test_clients_of_the_documented_api_get_status_and_inferred_changes(obs
             change = await next_of(other_socket, "state_change", new_state="Leader")
             assert change["inferred"] is True
             assert change["data"]["term"] > status["data"]["term"]
+
+
+async def test_errors_of_a_node_are_passed_on(observed: Observed) -> None:
+    async with observed.serving():
+        leader = observed.cluster.main_node()
+        async with connected(observed.url) as socket, connected(observed.url, f"&node={leader}") as named:
+            await next_of(socket, "status")
+            await next_of(named, "status")
+            for text in ("disk full", "disk full", "no route"):
+                observed.nodes._notify(NodeEvent(leader, ServerError(text)))
+                for client in (socket, named):
+                    assert (await next_of(client, "error"))["data"] == {"error": text}
+
+
+@pytest.mark.parametrize("seed", range(8))
+async def test_demo_server_starts_with_node1_as_leader_and_has_no_empty_latency(seed: int) -> None:
+    cluster = opening._simulated(ClusterSettings(seed=seed))
+    assert cluster.admin.status("node1")["node"].state == "Leader"
+    assert [node for node in cluster.members() if cluster.latency(node)] == ["node1"]
 
 
 @pytest.mark.slow

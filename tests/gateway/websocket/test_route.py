@@ -47,9 +47,8 @@ async def test_messages_have_the_documented_keys_and_types(serve: Serve, until: 
         async def collect(ws: aiohttp.ClientWebSocketResponse[bool]) -> None:
             async for frame in ws:
                 message = json.loads(frame.data)
-                # Only a latency with samples has all keys.
-                if message["type"] != "latency" or message["data"]["aggregated"]:
-                    seen.setdefault(message["type"], message)
+                assert message["type"] != "latency" or message["data"]["aggregated"]
+                seen.setdefault(message["type"], message)
 
         sockets = [await served.open(node) for node in ("node1", "node2", "node3")]
         readers = [asyncio.create_task(collect(ws)) for ws in sockets]

@@ -99,7 +99,8 @@ class GalleryCluster:
             self._frame(node, "status", self._cluster.status(node))
             self._ping(node)
         elif second == 1:
-            self._frame(node, "latency", self._cluster.latency(node))
+            if latency := self._cluster.latency(node):
+                self._frame(node, "latency", latency)
         elif second == 2:
             self._frame(node, "uptime", self._cluster.uptime(node))
 

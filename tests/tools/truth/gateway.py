@@ -211,8 +211,10 @@ class Gateway:
 
     def _send_latency(self, _: int) -> None:
         self._queue.schedule(self._queue.now + LATENCY_PERIOD_S, self._send_latency, 0)
-        if self._can_send() and self._has_status:
-            self._publish("latency", response_bodies.latency(self._view(self.node), self._queue.now, self._wall_ns))
+        if not (self._can_send() and self._has_status):
+            return
+        if latency := response_bodies.latency(self._view(self.node), self._queue.now, self._wall_ns):
+            self._publish("latency", latency)
 
     def _send_uptime(self, _: int) -> None:
         self._queue.schedule(self._queue.now + UPTIME_PERIOD_S, self._send_uptime, 0)

@@ -39,6 +39,7 @@ class Simulation:
     """A Raft cluster with clients. The constructor returns once all nodes follow a leader.
 
     is_calm:    do not inject random faults
+    favourite:  the node that starts the first election, and so leads first; None leaves that to chance
     raft_class: `Raft`, or a subclass of it in a test
     inspect:    called with the cluster after each step, including those during the start; can raise
     """
@@ -49,6 +50,7 @@ class Simulation:
         seed: int,
         nodes: int = 3,
         is_calm: bool = False,
+        favourite: str | None = None,
         settings: RaftSettings | None = None,
         network_profile: NetworkProfile | None = None,
         raft_class: type[Raft] = Raft,
@@ -67,6 +69,9 @@ class Simulation:
             raft_class=raft_class,
         )
         self._inspect = None if inspect is None else partial(inspect, self._cluster)
+        if favourite is not None and (raft := self._cluster.servers[favourite].raft) is not None:
+            raft.deadline = self._event_queue.now
+            self._cluster.servers[favourite].update_timer()
         while not self._cluster.is_in_sync():
             if self._event_queue.now > START_TIMEOUT_S:
                 raise RuntimeError(f"the nodes do not follow a leader after {START_TIMEOUT_S:g} simulated seconds")

@@ -60,7 +60,8 @@ class Demo:
                 if self._second % 5 == 0:
                     self._observer.send_status(node)
                 if self.cluster.is_running(node):
-                    self._observer.send(node, "latency", self.cluster.latency(node))
+                    if latency := self.cluster.latency(node):
+                        self._observer.send(node, "latency", latency)
                     if self._second % 10 == 0:
                         self._observer.send(node, "uptime", self.cluster.uptime(node))
             self.cluster.catch_up(0.3)
