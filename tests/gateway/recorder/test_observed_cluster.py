@@ -498,7 +498,7 @@ async def test_incomplete_login_is_an_error_at_the_start() -> None:
     with pytest.raises(
         opening.SourceError, match=r"http://127\.0\.0\.1:9 is incomplete: save the cluster with its username"
     ):
-        await opening.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions())
+        await opening.open_clusters(ClusterSettings(sources=("http://127.0.0.1:9",)), {}, SourceOptions(username="ada"))
 
 
 @pytest.mark.parametrize("path", ["", "/clusters/orders"])

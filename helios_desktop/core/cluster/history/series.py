@@ -17,8 +17,8 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.ingest.counter_samples import (
     is_counter,
-    is_present,
     is_rate_interval,
+    present_latency,
     present_metrics,
 )
 from helios_desktop.core.cluster.ingest.subscriptions import health_without_status, off_spans
@@ -557,16 +557,9 @@ def _find_range_reporter(state: ClusterState) -> ObserverState | None:
     reporters = (
         observer
         for observer in state.observers.values()
-        if (latency := observer.report.latency) is not None and latency.at_ns >= off_ns and _ranges(observer)
-        if is_present(latency, observer, state.now_ns) and not _has_stepped_down(observer, latency.at_ns)
+        if (latency := present_latency(observer, state.now_ns)) and latency.at_ns >= off_ns and _ranges(observer)
     )
     return min(reporters, key=lambda observer: (not observer.report.has_role(Role.LEADER), observer.name), default=None)
-
-
-def _has_stepped_down(observer: ObserverState, since_ns: int) -> bool:
-    """Return whether a node became a follower after this time, and so sends no RPCs any more."""
-    role = observer.report.role
-    return role is not None and role.value is Role.FOLLOWER and role.at_ns > since_ns
 
 
 def range_rpcs(keys: Iterable[SeriesKey]) -> list[str]:

@@ -10,9 +10,9 @@ from typing import Any, Final
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import CounterSample, ObserverState
-from helios_desktop.core.model.messages import Metric
+from helios_desktop.core.model.messages import Latency, Metric
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS
-from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Sourced
+from helios_desktop.core.model.report import RESTART_TOLERANCE_NS, Role, Sourced
 from helios_desktop.core.model.topics import Topic
 
 _METRICS_VALID_NS: Final = STATUS_PERIOD_NS * 3 // 2
@@ -37,7 +37,7 @@ def is_counter(metric: Metric) -> bool:
     return metric.type == "counter" or metric.is_distribution
 
 
-def is_present(reported: Sourced[Any], observer: ObserverState, now_ns: int) -> bool:
+def _is_present(reported: Sourced[Any], observer: ObserverState, now_ns: int) -> bool:
     """Return whether a pushed value still holds: the process that sent it would report a change on this connection."""
     connection, report = observer.connection, observer.report
     if connection.opened_ns is None or report.stopped is not None or reported.observation.epoch != connection.epoch:
@@ -51,10 +51,18 @@ def is_present(reported: Sourced[Any], observer: ObserverState, now_ns: int) -> 
     return not (observer.freshness.is_stale and is_status_due)
 
 
+def present_latency(observer: ObserverState, now_ns: int) -> Sourced[Latency] | None:
+    """Return the last latency if it still holds. A node that has become a follower since sends no RPCs any more."""
+    latency, role = observer.report.latency, observer.report.role
+    if latency is None or (role is not None and role.value is Role.FOLLOWER and role.at_ns > latency.at_ns):
+        return None
+    return latency if _is_present(latency, observer, now_ns) else None
+
+
 def present_metrics(observer: ObserverState, now_ns: int) -> Mapping[str, Metric]:
     """Return the metrics whose last values still hold. One that later messages lack may be unchanged, or deleted."""
     metrics, lacking_ns = observer.report.metrics, observer.report.lacking_metrics_ns
-    if metrics is None or not is_present(metrics, observer, now_ns):
+    if metrics is None or not _is_present(metrics, observer, now_ns):
         return {}
     is_overdue = not observer.capabilities.pushes_changes and now_ns - metrics.at_ns >= _METRICS_VALID_NS
     if is_overdue or not observer.traffic.topics[Topic.CUSTOM_METRICS].requested:

@@ -4,10 +4,12 @@ import asyncio
 import contextlib
 import logging
 from collections import deque
+from collections.abc import MutableMapping
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
 from typing import Final
+from weakref import WeakKeyDictionary
 
 import aiohttp
 
@@ -23,6 +25,7 @@ from helios_desktop.core.model.observation import (
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.sources.helios.client import CLOSE_TIMEOUT_S, TOO_BIG, GatewayClient, RestResponse
+from helios_desktop.core.sources.helios.codec import split_frame
 from helios_desktop.core.sources.helios.connection import Connection
 from helios_desktop.core.sources.helios.connection_io import (
     Announce,
@@ -89,6 +92,7 @@ class LiveSocket:
     renewal:     opens `successor` with a renewed token, and reads it; None unless that is under way
     is_ready:    set while `successor` is open and has delivered a message
     handover:    that of the last renewal, unless it failed
+    unread:      the further messages of each socket's last frame, the next one last
     """
 
     epoch: int
@@ -101,6 +105,7 @@ class LiveSocket:
     successor: aiohttp.ClientWebSocketResponse | None = None
     is_ready: asyncio.Event = field(default_factory=asyncio.Event)
     handover: Handover | None = None
+    unread: MutableMapping[aiohttp.ClientWebSocketResponse, list[str]] = field(default_factory=WeakKeyDictionary)
     closing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def send(self, text: str) -> None:
@@ -119,12 +124,17 @@ class LiveSocket:
         async with self.closing:
             await asyncio.gather(*(_close(ws) for ws in (self.ws, self.successor) if ws is not None))
 
-    def text_of(self, message: aiohttp.WSMessage, gateway: GatewayClient) -> str | None:
-        """Return the text of a frame without secrets; None if the socket has ended instead."""
-        if message.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
-            return None
-        text = message.data if isinstance(message.data, str) else message.data.decode("utf-8", "replace")
-        return gateway.redactor.data(text) if self.is_relay else gateway.without_secrets(text)
+    async def receive(self, ws: aiohttp.ClientWebSocketResponse, gateway: GatewayClient) -> str | aiohttp.WSMessage:
+        """Return the next message of `ws` or `successor`, without secrets; or else the frame that has ended it."""
+        if not self.unread.get(ws):
+            frame = await ws.receive()
+            if frame.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
+                return frame
+            text = frame.data if isinstance(frame.data, str) else frame.data.decode("utf-8", "replace")
+            if self.is_relay:
+                return gateway.redactor.data(text)
+            self.unread[ws] = split_frame(text)[::-1]
+        return gateway.without_secrets(self.unread[ws].pop())
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
         """Return why the socket was closed. `last` is the message that ended it."""
@@ -422,7 +432,7 @@ class HeliosSession:
             async with asyncio.timeout(RECEIVE_TIMEOUT_S) as silence:
                 await ws.send_str(subscribe_frame(self._connection.topics))
                 await ws.send_str(PING_FRAME)
-                while (text := socket.text_of(await ws.receive(), gateway)) is not None:
+                while isinstance(text := await socket.receive(ws, gateway), str):
                     handover.add_new(text, self._now_ns())
                     if handover.waiting_bytes > MAX_WAITING_BYTES:
                         raise CallError(Failure(Cause.TOO_SLOW))  # noqa: TRY301 - one more way to fail
@@ -471,13 +481,12 @@ class HeliosSession:
         socket.last_text = text
 
     async def _read_socket(self, socket: LiveSocket, gateway: GatewayClient) -> Failure:
-        """Pass on every frame, without secrets, until the socket closes or can be replaced. Return why."""
+        """Pass on every message, without secrets, until the socket closes or can be replaced. Return why."""
         burst, burst_ns = 0, 0
         while True:
-            message = await socket.ws.receive()
-            text = socket.text_of(message, gateway)
-            if text is None:
-                return socket.close_reason(message)
+            text = await socket.receive(socket.ws, gateway)
+            if not isinstance(text, str):
+                return socket.close_reason(text)
             if not socket.has_message:
                 socket.has_message = True
                 self._add_input(FirstFrame(socket.epoch))
