@@ -1,7 +1,7 @@
 """Checkpoints: the state as bytes, so that a replay does not have to begin at the start of the recording.
 
 `restore(store(state))` equals `state`, with two exceptions: pending events lose `Event.completes`, which the fold no
-longer needs, and the long texts of a state above `MAX_STATE_BYTES` are truncated.
+longer needs, and the long texts of a state above `_SHORTENED_BYTES` are truncated.
 """
 
 import zlib
@@ -35,6 +35,8 @@ Runs of another version keep their events. `restore` must upgrade the checkpoint
 """
 MAX_STATE_BYTES: Final = 64 * 1024 * 1024
 """The largest state that is restored, as JSON."""
+_SHORTENED_BYTES: Final = 8 * 1024 * 1024
+"""A recorder sends a checkpoint to its clients in one message, so it must stay well below their limit."""
 _SHORTENED_CHARACTERS: Final = 10_000
 MAX_TIME_NS: Final = 9 * 10**18
 """The latest plausible time, which is in the year 2255."""
@@ -42,6 +44,8 @@ _SERVER_TIME_SUFFIXES: Final = ("clock_offset_ns", "uptime_ns", "expires_at_ns")
 """Fields whose names end like this have values that come from a server, not from this machine's clock."""
 _MAX_REPORTED_NS: Final = 10**26
 """The limit for these fields: more than the largest int64 of milliseconds."""
+_MAX_NUMBER: Final = 10**100
+"""The limit for all other integers, whose products must fit into a float."""
 _COMPRESSION_LEVEL: Final = 1
 """The texts repeat so much that a higher level gains nothing."""
 
@@ -82,20 +86,20 @@ def _plain_mapping(value: object) -> object:
     raise TypeError(f"{type(value).__name__} cannot be stored as JSON")
 
 
-def _has_impossible_time(value: object, limit_ns: int | None = None) -> bool:
-    """Return whether a field in nanoseconds has a value that no observation leads to. JSON allows any number."""
+def _has_impossible_number(value: object, limit: int = _MAX_NUMBER) -> bool:
+    """Return whether a field has a value that no observation leads to. JSON allows any number."""
     if isinstance(value, int):
-        return limit_ns is not None and abs(value) >= limit_ns
+        return abs(value) >= limit
     if isinstance(value, Struct):
-        return any(_has_impossible_time(getattr(value, name), _limit_of(name)) for name in value.__struct_fields__)
+        return any(_has_impossible_number(getattr(value, name), _limit_of(name)) for name in value.__struct_fields__)
     items = value if isinstance(value, tuple) else value.values() if isinstance(value, Mapping) else ()
-    return any(_has_impossible_time(item, limit_ns) for item in items)
+    return any(_has_impossible_number(item, limit) for item in items)
 
 
-def _limit_of(field: str) -> int | None:
+def _limit_of(field: str) -> int:
     if field.endswith(_SERVER_TIME_SUFFIXES):
         return _MAX_REPORTED_NS
-    return MAX_TIME_NS if field.endswith("_ns") else None
+    return MAX_TIME_NS if field.endswith("_ns") else _MAX_NUMBER
 
 
 def _shortened(value: object) -> object:
@@ -116,7 +120,7 @@ def store(state: ClusterState) -> bytes:
     pending = tuple(_store_pending(key, known) for key, known in state.pending_events.items())
     plain = {field.name: getattr(state, field.name) for field in _PLAIN_FIELDS}
     text = _encode(_StoredState(**plain, pending_events=pending))
-    if len(text) >= MAX_STATE_BYTES:
+    if len(text) >= _SHORTENED_BYTES:
         text = _encode(_shortened(msgspec.json.decode(text)))
     return compress(text, _COMPRESSION_LEVEL)
 
@@ -133,8 +137,8 @@ def restore(stored: bytes) -> ClusterState:
         raise CheckpointError(str(error)) from None
     plain = {field.name: getattr(read, field.name) for field in _PLAIN_FIELDS}
     state = replace(ClusterState(**plain), observers=observers, pending_events=pending)
-    if _has_impossible_time(state):
-        raise CheckpointError("the state has impossible times")
+    if _has_impossible_number(state):
+        raise CheckpointError("the state has impossible numbers")
     return state
 
 

@@ -1,35 +1,90 @@
-"""Continues from a checkpoint that another version of the fold has made.
+"""Continues from a checkpoint whose conclusions cannot be used: those of another version, or inconsistent ones.
 
 A part of a recording, and what a recorder passes on, begin in the middle of a run. What a server reports only once,
 such as its kind and its member list, is then only in the checkpoint. The conclusions in there mean nothing to this
 version. But each fact has its observation beside it, and those are folded again.
 
 So all versions must keep `now_ns` and `observers` in the state, and the `source` of each observer.
+
+A checkpoint from a stranger's file or recorder can have the right types, and still break what the fold assumes. Only
+the fold knows all of that. So if it fails on a restored state, the state is rebuilt in the same way (`with_repair`).
 """
 
+import logging
 import zlib
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
-from typing import Annotated, Any, Final
+from typing import Annotated, Any, Final, TypeVar
 
 import msgspec
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import MAX_STATE_BYTES, MAX_TIME_NS, CheckpointError
+from helios_desktop.core.cluster.checkpoint import (
+    FOLD_VERSION,
+    MAX_STATE_BYTES,
+    MAX_TIME_NS,
+    CheckpointError,
+    restore,
+    store,
+)
 from helios_desktop.core.cluster.fold import fold
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.model.compression import decompress
+from helios_desktop.core.model.health import ClusterHealth
 from helios_desktop.core.model.json_codec import DECODE_ERRORS
-from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation
+from helios_desktop.core.model.observation import ConnectionChange, Observation, Phase, connection_observation, tick
+from helios_desktop.core.model.topics import Topic
 
 _MAX_OBSERVATIONS: Final = 5_000
 """Far more than a real state has. A manipulated one could have millions."""
+
+T = TypeVar("T")
+_log = logging.getLogger(__name__)
 
 
 class _AnyState(Struct):
     now_ns: Annotated[int, Meta(ge=0, le=MAX_TIME_NS)]
     observers: dict[str, dict[str, Any]]
+
+
+def restore_checked(stored: bytes, fold_version: int) -> ClusterState:
+    """Return the state of a checkpoint of any version, after a trial of the fold. Raises `CheckpointError`."""
+    try:
+        state = restore(stored)
+    except CheckpointError:
+        if fold_version == FOLD_VERSION:
+            raise
+        return restore_foreign(stored)
+    return with_repair(_tried, state)
+
+
+def with_repair(step: Callable[[ClusterState], T], state: ClusterState) -> T:
+    """Return `step(state)` for a state that goes back to a checkpoint. If that fails, repeat it with a rebuilt one."""
+    try:
+        return step(state)
+    except Exception:  # noqa: BLE001 - an error of the fold itself is raised again below
+        _log.warning("a checkpoint is inconsistent; continuing with its last reports only", exc_info=True)
+    rebuilt = ClusterState(now_ns=state.now_ns)
+    with suppress(CheckpointError):
+        rebuilt = restore_foreign(store(state))
+    return step(rebuilt)
+
+
+def _tried(state: ClusterState) -> ClusterState:
+    """Return the state if the fold can continue from it. It may be shown before any observation follows."""
+    # Only the front ends depend on these two promises of `state.py`, so the fold would not notice.
+    has_topics = all(list(observer.traffic.topics) == list(Topic) for observer in state.observers.values())
+    tables: list[Mapping[str, Any]] = [
+        state.members,
+        state.nodes,
+        *(() if state.health == ClusterHealth() else (state.health.members,)),
+    ]
+    entries = {(name, name) for name in state.members}
+    if not (has_topics and all({(name, one.id) for name, one in table.items()} == entries for table in tables)):
+        raise CheckpointError("the topics or the members are incomplete")
+    fold(state, tick(state.now_ns))
+    return state
 
 
 def restore_foreign(stored: bytes) -> ClusterState:

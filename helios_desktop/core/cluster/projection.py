@@ -1,10 +1,12 @@
 """What is known about one cluster: its state, its latest events and the data of its graphs."""
 
 from collections.abc import Callable
+from functools import partial
 
 from msgspec.structs import replace
 
 from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.foreign_checkpoint import with_repair
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState
@@ -36,9 +38,11 @@ class ClusterProjection:
     state:  replaced with every observation, so that it can be compared by identity
     log:    the latest events; changed in place
     series: the data of the graphs; changed in place
+    is_restored: the state goes back to a checkpoint, so it is repaired if the fold fails
     """
 
-    def __init__(self, state: ClusterState, log: EventLog, series: SeriesStore) -> None:
+    def __init__(self, state: ClusterState, log: EventLog, series: SeriesStore, *, is_restored: bool = False) -> None:
+        self.is_restored = is_restored
         self.state = state
         self.log = log
         self.series = series
@@ -48,8 +52,12 @@ class ClusterProjection:
 
         If the fold raises an exception, the state stays as it was.
         """
-        after, events = fold_as_recorded(self.state, observation, stored)
-        self.series.add(self.state, after, observation)
+        step = partial(self._apply_to, observation=observation, stored=stored)
+        return with_repair(step, self.state) if self.is_restored else step(self.state)
+
+    def _apply_to(self, state: ClusterState, observation: Observation, stored: StoredEvents) -> RecordedObservation:
+        after, events = fold_as_recorded(state, observation, stored)
+        self.series.add(state, after, observation)
         self.state = after
         return RecordedObservation(observation, events, self.log.extend(events))
 

@@ -26,8 +26,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
-from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError
+from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, restore_foreign
 from helios_desktop.core.cluster.history.event_log import DEFAULT_CAPACITY, EventLog
 from helios_desktop.core.cluster.history.series import SamplesError, SeriesStore, restore_series
 from helios_desktop.core.cluster.projection import ClusterProjection, Listener, blank_projection
@@ -435,7 +435,7 @@ class Monitor:
         """Adopt the state of another process. Return False if it is invalid."""
         try:
             if checkpoint.fold == FOLD_VERSION:
-                state, series = restore(checkpoint.state), restore_series((checkpoint.samples,))
+                state, series = restore_checked(checkpoint.state, FOLD_VERSION), restore_series((checkpoint.samples,))
             else:
                 state, series = restore_foreign(checkpoint.state), SeriesStore()
                 with suppress(SamplesError):  # if their format has changed, the graphs begin now
@@ -449,6 +449,7 @@ class Monitor:
         else:
             self._unfetched_ns = state.now_ns
             self._replace_projection(state, series, self.state.now_ns, state.now_ns - HISTORY_NS)
+        self._projection.is_restored = True
         return True
 
     def cut_off(self, name: str, change: ConnectionChange) -> None:

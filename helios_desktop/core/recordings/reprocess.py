@@ -41,7 +41,7 @@ class SliceStart:
 
     def projection(self) -> ClusterProjection:
         """Return a projection that continues from this state, with empty graphs."""
-        return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesStore())
+        return ClusterProjection(self.state, EventLog(start=self.next_event), SeriesStore(), is_restored=True)
 
 
 def slice_start(reader: JournalReader, time_slice: TimeSlice, step: Step) -> SliceStart:

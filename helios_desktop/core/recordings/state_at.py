@@ -7,12 +7,13 @@ In a run of another version, the events and incidents stay those that were recor
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from msgspec.structs import replace
 
-from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError, restore
-from helios_desktop.core.cluster.foreign_checkpoint import restore_foreign
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, CheckpointError
+from helios_desktop.core.cluster.foreign_checkpoint import restore_checked, with_repair
 from helios_desktop.core.cluster.history.event_log import (
     AROUND_NS,
     MAX_EXAMINED,
@@ -72,7 +73,9 @@ def position_at(reader: JournalReader, seq: int) -> ReplayPosition:
         projection, position = blank_projection(run.started_ns, run.first_event), run.first_seq - 1
     else:
         state, row = restored
-        projection = ClusterProjection(state, EventLog(start=row.next_event), _restore_series(reader, row))
+        projection = ClusterProjection(
+            state, EventLog(start=row.next_event), _restore_series(reader, row), is_restored=True
+        )
         position = row.seq
     for number, observation, stored in replay_steps(reader, run, position, max(seq, run.first_seq)):
         projection.apply(observation, stored)
@@ -106,7 +109,7 @@ def state_at(
     if known is not None and position <= known[1] <= seq:
         state, position = known
     for _number, observation, stored in replay_steps(reader, run, position, seq):
-        state, _events = fold_as_recorded(state, observation, stored)
+        state, _events = with_repair(partial(fold_as_recorded, observation=observation, stored=stored), state)
     return state
 
 
@@ -140,13 +143,12 @@ def run_of(runs: Sequence[RunRow], seq: int) -> RunRow:
 def restore_checkpoint(reader: JournalReader, run: RunRow, seq: int) -> tuple[ClusterState, CheckpointRow] | None:
     """Return the last checkpoint of the run at or before `seq`; None if there is none that this version can read.
 
-    One in an unknown format gives the last reports, but no past.
+    One in an unknown format, or an inconsistent one, gives the last reports, but no past.
     """
     row = reader.checkpoint(seq)
     if row is not None and row.run == run.id:
-        for read in (restore,) if row.fold == FOLD_VERSION else (restore, restore_foreign):
-            with suppress(CheckpointError):
-                return read(row.state), row
+        with suppress(CheckpointError):
+            return restore_checked(row.state, row.fold), row
     return None  # the observations are still there
 
 

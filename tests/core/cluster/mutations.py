@@ -1,0 +1,71 @@
+"""Real checkpoints of etcd and of a Helios gateway, each with one part changed. Most still have the right types."""
+
+import json
+import lzma
+import zlib
+from collections.abc import Iterator
+from functools import cache
+from importlib.resources import files
+from itertools import islice
+from typing import Any
+
+import msgspec
+
+from helios_desktop.core.cluster.checkpoint import store
+from helios_desktop.core.cluster.fold import fold
+from helios_desktop.core.cluster.state import ClusterState
+from helios_desktop.core.model.observation import Observation
+from tests.core.cluster.test_checkpoint import CAPTURES, seen
+
+SOURCES = ("etcd", "helios")
+_FOLLOWING = 12
+
+
+@cache
+def real(source: str) -> tuple[list[Observation], ClusterState, list[Observation]]:
+    """Return observations, the state after them, and some that follow. etcd is in an incident."""
+    if source == "etcd":
+        data = lzma.decompress((files("helios_resources") / "example.json.xz").read_bytes())
+        observations = msgspec.json.decode(data, type=list[Observation])
+    else:
+        observations = list(seen(next(path for path in CAPTURES if path.stem == "steady_leader_60s_query")))
+    state, count = ClusterState(now_ns=observations[0].received_ns), 0
+    while count < len(observations) - _FOLLOWING and not any(incident.clues for incident in state.open_incidents):
+        state, _events = fold(state, observations[count])
+        count += 1
+    return observations[:count], state, observations[count : count + _FOLLOWING]
+
+
+def mutated(state: ClusterState, every: int = 1, *, numbers: bool = True) -> Iterator[tuple[str, bytes]]:
+    """Yield what was changed, and the checkpoint. Of several observers or items, only the last one is changed."""
+    decoded = json.loads(zlib.decompress(store(state)))
+    for path in islice(_changed(decoded, list(decoded), "", numbers=numbers), 0, None, every):
+        yield path, zlib.compress(msgspec.json.encode(decoded), 1)
+
+
+def _changed(parent: Any, keys: list[Any], path: str, *, numbers: bool) -> Iterator[str]:
+    """Change the values of these keys in place, one after the other, and undo each change afterwards."""
+    for key in keys:
+        value, here = parent[key], f"{path}/{key}"
+        for other in _others(value, numbers=numbers):
+            parent[key] = other
+            yield f"{here} = {other!s:.40}"
+        parent[key] = value
+        if isinstance(value, dict | list):
+            inner = list(value) if isinstance(value, dict) else list(range(len(value)))
+            is_one_enough = isinstance(value, list) or key in {"observers", "nodes", "members", "topics", "metrics"}
+            yield from _changed(value, inner[-1:] if is_one_enough else inner, here, numbers=numbers)
+
+
+def _others(value: object, *, numbers: bool) -> list[object]:
+    match value:
+        case dict() if value:
+            return [{}, dict(list(value.items())[:-1]), {**value, "other": next(iter(value.values()))}, None]
+        case list() if value:
+            return [[], value + value]
+        case bool():
+            return [not value]
+        case str() | None:
+            return ["other"]
+        case _:
+            return [None, 0, -1, 8 * 10**18, 10**400] if numbers else []

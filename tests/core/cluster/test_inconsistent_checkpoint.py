@@ -1,0 +1,110 @@
+"""A checkpoint with the right types can break what the fold assumes. That is never an internal error."""
+
+import json
+import random
+import sqlite3
+import zlib
+from contextlib import closing
+from pathlib import Path
+
+import pytest
+from msgspec.structs import replace
+
+from helios_desktop.core.cluster import view
+from helios_desktop.core.cluster.checkpoint import FOLD_VERSION, restore, store
+from helios_desktop.core.cluster.foreign_checkpoint import restore_checked
+from helios_desktop.core.cluster.history.series import SeriesStore, new_samples
+from helios_desktop.core.cluster.state import ClusterState, RateSample
+from helios_desktop.core.journal.reader import JournalReader
+from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.model.observation import tick
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.state_at import position_at, state_at
+from tests.cli.command_line import run
+from tests.core.cluster.mutations import SOURCES, mutated, real
+from tests.core.export import reported
+from tests.core.monitor.test_clock import CONFIG
+
+
+def relayed(state: ClusterState, stored: bytes) -> Monitor:
+    """Return a monitor that got this checkpoint from a recorder."""
+    monitor = Monitor(CONFIG, now_ns=lambda: state.now_ns, rng=random.Random(1))
+    monitor.apply_relayed(Checkpoint(state.now_ns, 0, FOLD_VERSION, stored, new_samples(SeriesStore(), {})))
+    return monitor
+
+
+def recording(path: Path, source: str, monkeypatch: pytest.MonkeyPatch) -> Path:
+    before, _state, following = real(source)
+    monkeypatch.setattr(reported, "CHECKPOINT_EVERY", len(before))
+    return reported.record(path, before + following)
+
+
+def put(path: Path, stored: bytes) -> None:
+    with closing(sqlite3.connect(path)) as connection, connection:
+        assert connection.execute("UPDATE checkpoint SET state = ?", (stored,)).rowcount
+
+
+@pytest.mark.parametrize("source", SOURCES)
+def test_consistent_checkpoint_keeps_its_conclusions(source: str) -> None:
+    stored = store(real(source)[1])
+    assert restore_checked(stored, FOLD_VERSION) == restore(stored)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("source", SOURCES)
+def test_monitor_continues_from_any_checkpoint_of_a_recorder(source: str) -> None:
+    _before, state, following = real(source)
+    continued = 0
+    for change, stored in mutated(state, every=3):
+        if (monitor := relayed(state, stored)).is_relayed:
+            monitor.apply_relayed(following)
+            assert monitor.state.now_ns >= following[-1].received_ns, change
+            continued += 1
+    assert continued > 100
+
+
+def test_inconsistency_that_shows_only_later_is_repaired(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    _before, state, following = real("etcd")
+    # Only a tick after the next message reads the counts of an idle connection.
+    idle = {
+        name: replace(
+            observer,
+            traffic=replace(
+                observer.traffic, rate_hz=0.0, rate_samples=(RateSample(state.now_ns, observer.traffic.messages, ()),)
+            ),
+        )
+        for name, observer in state.observers.items()
+    }
+    stored = store(replace(state, observers=idle))
+    assert restore_checked(stored, FOLD_VERSION) == restore(stored)
+    monitor = relayed(state, stored)
+    monitor.apply_relayed(following)
+    put(path := recording(tmp_path / "a.helios", "etcd", monkeypatch), stored)
+    with JournalReader(path) as reader:
+        last = reader.seq_at(following[-1].received_ns)
+        ends = [monitor.state, position_at(reader, last).projection.state, state_at(reader, reader.runs()[0], last)]
+    assert [(end.now_ns, end.members) for end in ends] == [(following[-1].received_ns, state.members)] * 3
+
+
+def test_error_of_the_fold_itself_is_not_hidden(monkeypatch: pytest.MonkeyPatch) -> None:
+    state = real("helios")[1]
+    monitor = relayed(state, store(state))
+    monkeypatch.setattr(view, "update_view", lambda *_arguments: 1 / 0)
+    with pytest.raises(ZeroDivisionError):
+        monitor.apply_relayed([tick(state.now_ns + NS)])
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("part", ["topics", "nodes", "members", "spans", "counts", "statuses", "faults"])
+async def test_commands_read_a_recording_whose_checkpoint_lacks_a_part(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, part: str
+) -> None:
+    def emptied(found: dict[str, object]) -> dict[str, object]:
+        return {key: type(value)() if key == part else value for key, value in found.items()}
+
+    state = json.loads(zlib.decompress(store(real("etcd")[1])), object_hook=emptied)
+    put(path := recording(tmp_path / "a.helios", "etcd", monkeypatch), zlib.compress(json.dumps(state).encode()))
+    for command in (["info"], ["incidents"], ["report", "--out", f"{path}.html"], ["export", "--out", f"{path}.json"]):
+        await run([*command, str(path)])
+    assert Path(f"{path}.html").stat().st_size  # noqa: ASYNC240 - a test
