@@ -9,6 +9,7 @@
 """
 
 import asyncio
+import itertools
 import random
 import time
 from collections.abc import AsyncIterator
@@ -28,6 +29,7 @@ from helios_desktop.core.journal.files import RecordingError, opened
 from helios_desktop.core.journal.manifest import read_manifest
 from helios_desktop.core.journal.paths import journal_folder
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_budget import KeptEvents
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.health import (
     ClusterHealth,
@@ -102,15 +104,17 @@ class Cluster:
     async def events(self) -> AsyncIterator[Event]:
         """Yield each event from now on (docs/reference/events.md), until the context manager of the cluster exits.
 
-        If the program is so slow that `MAX_WAITING` events wait, the oldest are dropped.
+        If the program is so slow that `MAX_WAITING` events wait, or 32 MiB of them, old ones are dropped.
         """
-        waiting: asyncio.Queue[Event | None] = asyncio.Queue()
+        waiting: asyncio.Queue[int | None] = asyncio.Queue()
+        kept, numbers = KeptEvents(), itertools.count()
 
         def listener(_observation: Observation, events: tuple[Event, ...]) -> None:
             for event in events:
                 if waiting.qsize() == MAX_WAITING:
-                    waiting.get_nowait()
-                waiting.put_nowait(event)
+                    kept.pop(waiting.get_nowait() or 0)
+                kept.put(number := next(numbers), event)
+                waiting.put_nowait(number)
 
         def end(_running: "asyncio.Task[None]") -> None:
             waiting.put_nowait(None)
@@ -118,8 +122,9 @@ class Cluster:
         remove_listener = self._monitor.listen(listener)
         self._running.add_done_callback(end)
         try:
-            while (event := await waiting.get()) is not None:
-                yield event
+            while (number := await waiting.get()) is not None:
+                if (event := kept.pop(number)) is not None:
+                    yield event
             if not self._running.cancelled():
                 self._running.result()  # raises why the monitor has failed
         finally:

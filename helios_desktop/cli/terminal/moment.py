@@ -10,6 +10,7 @@ from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore
 from helios_desktop.core.cluster.state import ClusterState, assess, is_state_old
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_budget import KeptEvents
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.event_types import PERIODIC_TYPES
 from helios_desktop.core.model.health import ClusterHealth, Health, MemberHealth
@@ -83,14 +84,23 @@ class Moments:
         self._log: EventLog | None = source.log if events else None
         self._next = source.log.end
         self._incidents = {incident.key: incident for incident in incidents}
-        self._events = tuple(reversed(events))
+        self._events = KeptEvents()
+        self._count = 0
+        self._add(events)
+
+    def _add(self, events: Sequence[Event]) -> None:
+        for event in events:
+            self._events.pop(self._count - MAX_ROWS)
+            self._events.put(self._count, event)
+            self._count += 1
 
     def take(self) -> Moment:
         """Return the present."""
         source, log, state = self._source, self._source.log, self._source.state
         events = [log[number] for number in log.select(_CHANGES, self._next if log is self._log else 0)]
         self._log, self._next = log, log.end
-        self._events = (*reversed(events), *self._events)[:MAX_ROWS]
+        self._add(events)
+        kept = tuple(filter(None, map(self._events.get, reversed(range(self._count - MAX_ROWS, self._count)))))
         reported = (event.body for event in events if isinstance(event.body, Incident))
         known = self._incidents | {incident.key: incident for incident in (*reported, *state.open_incidents)}
         incidents = sorted(
@@ -99,4 +109,4 @@ class Moments:
         self._incidents = {incident.key: incident for incident in incidents}
         name, label = source.config.name, environment_of(source)
         first_ns = source.first_ns if isinstance(source, Replay) else None
-        return Moment(name, label, state, source.series, source.now_ns(), tuple(incidents), self._events, first_ns)
+        return Moment(name, label, state, source.series, source.now_ns(), tuple(incidents), kept, first_ns)

@@ -33,7 +33,7 @@ class EventSource:
     """A file, events in memory, or both.
 
     path:      the journal or recording; None if all events are in memory
-    unsaved:   events in memory, oldest first; those that are in the file by now are skipped
+    unsaved:   events in memory, oldest first, None for a dropped one; those that are in the file by now are skipped
     first_unsaved: the number of the first of them; the others follow without a gap
     state:     the current state of a live cluster; None if the file has it
     cluster, addresses: name and gateways of the cluster; empty if the file has them
@@ -41,7 +41,7 @@ class EventSource:
     """
 
     path: Path | None
-    unsaved: Sequence[Event] = field(default=(), repr=False)
+    unsaved: Sequence[Event | None] = field(default=(), repr=False)
     first_unsaved: int = 0
     state: ClusterState | None = field(default=None, repr=False)
     cluster: str = ""
@@ -64,7 +64,7 @@ class EventSource:
             unsaved = [
                 event
                 for event in self.unsaved[max(0, end - self.first_unsaved) :]
-                if _matches(event_filter, matcher, event)
+                if event is not None and _matches(event_filter, matcher, event)
             ]
             yield SourceReader(self, reader, event_filter, unsaved)
 
@@ -159,13 +159,13 @@ def source_of(cluster: ClusterSource) -> EventSource:
     config, history, recording, log = cluster.config, cluster.history, cluster.recording, cluster.log
     addresses = tuple(str(address) for address in config.addresses)
     if history is None or (recording is not None and not history.exists()):
-        events = log.events(log.first)
+        events = [*map(log.get, range(log.first, log.end))]
         return EventSource(None, events, log.first, cluster.state, config.name, addresses, dropped=log.dropped)
     if recording is None:
         # A replay shows the state at another time, so the state at the end is read from the file.
         return EventSource(history, cluster=config.name, addresses=addresses)
     first = max(log.first, recording.last_event + 1)
-    return EventSource(history, log.events(first), first, cluster.state, config.name, addresses)
+    return EventSource(history, [*map(log.get, range(first, log.end))], first, cluster.state, config.name, addresses)
 
 
 def _matches(event_filter: EventFilter, matcher: TextMatcher, event: Event) -> bool:

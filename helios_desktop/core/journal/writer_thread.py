@@ -32,6 +32,7 @@ from helios_desktop.core.journal.paths import set_aside
 from helios_desktop.core.journal.retention import Retention
 from helios_desktop.core.journal.writer import Checkpoint, Item, NewRun, RecordingGap, Writer
 from helios_desktop.core.model.event import RecordedObservation
+from helios_desktop.core.model.event_budget import metrics_bytes
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.system.files import WriterLock, inode_of, size_of
 
@@ -59,6 +60,12 @@ class _Batch(NamedTuple):
     items: Sequence[Item]
     observations: int = 0
     size: int = 0
+
+
+def _queued_bytes(recorded: RecordedObservation) -> int:
+    parsed = sum([ITEM_BYTES + metrics_bytes(event.body) for event in recorded.events])
+    # The largest message must still fit.
+    return ITEM_BYTES + len(recorded.observation.text) + min(parsed, MAX_BYTES // 2)
 
 
 class WriteQueue:
@@ -108,9 +115,7 @@ class WriteQueue:
 
     def put(self, recorded: Sequence[RecordedObservation]) -> None:
         """Add observations, as many as fit."""
-        size = sum(
-            [len(observation.observation.text) + ITEM_BYTES * (1 + len(observation.events)) for observation in recorded]
-        )
+        size = sum(map(_queued_bytes, recorded))
         if self._put_bytes - self._written_bytes + size > self._max_bytes:
             if len(recorded) > 1:
                 for observation in recorded:
@@ -128,8 +133,10 @@ class WriteQueue:
             self._announce()
 
     def put_checkpoint(self, checkpoint: Checkpoint) -> None:
-        """Add a checkpoint. It does not count towards the limit."""
-        self._batches.append(_Batch((checkpoint,)))
+        """Add a checkpoint. It counts towards the limit, but is never dropped."""
+        size = len(checkpoint.state) + len(checkpoint.samples)
+        self._put_bytes += size
+        self._batches.append(_Batch((checkpoint,), size=size))
 
     def put_run(self, run: NewRun, checkpoint: Checkpoint) -> None:
         """Add a new run with its first checkpoint. They do not count towards the limit."""

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple, TypeVar
 
-import numpy as np
 from msgspec.structs import replace
 from PySide6.QtCore import QPointF, QRectF
 from PySide6.QtGui import QColor, QFont, QPainter
@@ -23,6 +22,7 @@ from helios_desktop.core.graphs.graph import visible_off_spans
 from helios_desktop.core.graphs.periods import Period
 from helios_desktop.core.graphs.samples import Span
 from helios_desktop.core.graphs.time_axis import TimeScale
+from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle, count_text, date_time_text, duration_text
 from helios_desktop.core.model.health import LOST, ClusterHealth, MemberHealth, Reachability
 from helios_desktop.core.model.incident import Incident
@@ -252,8 +252,7 @@ def event_at(log: EventLog, at_ns: int, node: str | None) -> int | None:
 
     Of several events, return the most severe one, and then the earliest, because a change precedes its consequences.
     """
-    times, _codes = log.columns(log.first)
-    numbers = (np.flatnonzero(times == at_ns) + log.first).tolist()
+    numbers = log.select(EventFilter(since_ns=at_ns, until_ns=at_ns + 1), log.first)
     found = [number for number in numbers if node is None or log[number].node == node]
     return max(found, key=lambda number: (log[number].severity, -number), default=None)
 

@@ -122,12 +122,7 @@ class EventDetails(DetailsPage):
 
     def _from_memory(self) -> Event | None:
         source = self._view.source
-        if self._number is None or source is None:
-            return None
-        try:
-            return source.log[self._number]
-        except IndexError:
-            return None
+        return None if self._number is None or source is None else source.log.get(self._number)
 
     def make_body(self) -> str:
         """Return the sections."""

@@ -64,9 +64,8 @@ class ChangeSearch(QObject):
         if chosen != self._filter:
             self._matcher, self._results = TextMatcher(chosen), {}
         if log.revision != self._revision:
-            kept = range(log.first, log.end)
             for number in self._known.keys() | self._results.keys():
-                if number in kept and log[number].completes is not None:
+                if (event := log.get(number)) is not None and event.completes is not None:
                     self._known.pop(number, None)
                     self._results.pop(number, None)
         self._filter, self._titles, self._revision = chosen, titles, log.revision

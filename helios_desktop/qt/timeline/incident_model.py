@@ -3,8 +3,7 @@
 import itertools
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import lru_cache
-from typing import Any, Final
+from typing import Any
 
 from msgspec.structs import replace
 from PySide6.QtCore import QAbstractItemModel, QModelIndex, QObject, Qt, Signal
@@ -16,6 +15,7 @@ from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.export.timeline_row import TimelineRow, row_of_event
 from helios_desktop.core.model.change_text import ChangeLine, change_line, incident_lines, subject_of
 from helios_desktop.core.model.event import Event
+from helios_desktop.core.model.event_budget import KeptEvents
 from helios_desktop.core.model.event_filter import EventFilter, PatternError, TextMatcher
 from helios_desktop.core.model.event_types import BEGIN_TYPES, Severity
 from helios_desktop.core.model.formatting import row_time_text
@@ -45,7 +45,7 @@ from helios_desktop.qt.timeline.incidents import (
     start_entry,
     subscription_entries,
 )
-from helios_desktop.qt.timeline.messages import MAX_MESSAGES, Messages
+from helios_desktop.qt.timeline.messages import Messages
 from helios_desktop.qt.timeline.row_delegate import PaintedRow
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import Index
@@ -53,7 +53,6 @@ from helios_desktop.qt.widgets.labels import plain_tip
 from helios_desktop.qt.wording.connection_text import observer_title
 from helios_desktop.qt.wording.event_text import lasting_colour
 
-_CACHED_EVENTS: Final = 10_000
 _Key = tuple[str, object]
 
 
@@ -73,7 +72,7 @@ class IncidentModel(QAbstractItemModel):
         self._worker: JournalWorker | None = None
         self._file: OpenFile | None = None
         self._log = EventLog(1)
-        self._read_older = lru_cache(_CACHED_EVENTS)(self._read_from_file)
+        self._older = KeptEvents()
         self._past = JournalHistory()
         self._is_waiting = False  # the rows are those of the same journal, until it was read again
         self._seen = (0, -1, 0)  # end and revision of the log, and the second, at the last refresh
@@ -154,7 +153,7 @@ class IncidentModel(QAbstractItemModel):
     def is_limited(self) -> bool:
         """Whether older events could match the filter, but are neither listed nor counted."""
         if self._tab is Tab.ALL:
-            return len(self.entries) >= MAX_MESSAGES
+            return self.messages.is_full
         if self._past.may_lack(self._filter):
             return True
         # Routine changes are the most frequent ones, but are never inside an incident.
@@ -172,7 +171,7 @@ class IncidentModel(QAbstractItemModel):
             if opened is not None:
                 opened.close()
         self._worker = self._file = None
-        self._read_older.cache_clear()
+        self._older = KeptEvents()
         self.change_search.clear()
 
     def refresh(self) -> None:
@@ -221,13 +220,12 @@ class IncidentModel(QAbstractItemModel):
 
     def read(self, number: int) -> Event | None:
         """Return an event from memory or from the journal; None if it was deleted."""
-        in_memory = not self._reads_all and self._log.first <= number < self._log.end
-        return self._log[number] if in_memory else self._read_older(number)
-
-    def _read_from_file(self, number: int) -> Event | None:
-        with suppress(*FAILURES):
-            return None if self._file is None else self._file.reader().event(number)
-        return None
+        event = (None if self._reads_all else self._log.get(number)) or self._older.get(number)
+        if event is None and self._file is not None:
+            with suppress(*FAILURES):
+                if (event := self._file.reader().event(number)) is not None:
+                    self._older.put(number, event)
+        return event
 
     @property
     def _titles(self) -> dict[str, str]:

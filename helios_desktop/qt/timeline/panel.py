@@ -22,7 +22,6 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
 from helios_desktop.qt.timeline.header import Tab, TimelineHeader
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.timeline.incident_model import IncidentModel
-from helios_desktop.qt.timeline.messages import MAX_MESSAGES
 from helios_desktop.qt.view import ViewContext
 
 
@@ -212,7 +211,7 @@ class TimelinePanel(QWidget):
         self.incident_list.show_notice("" if count else self._incident_notice())
         if self.incidents.is_searching:
             text = "searching…"
-        elif header.tab is Tab.ALL and count >= MAX_MESSAGES:
+        elif header.tab is Tab.ALL and self.incidents.is_limited:
             text = f"newest {count_text(count)}; zoom in for others"
         elif self.incidents.is_limited:
             text = "newest only; see All messages"

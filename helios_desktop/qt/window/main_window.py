@@ -240,9 +240,9 @@ class MainWindow(QMainWindow):
         if live is None or live is not opened.monitor:
             return
         self.go_live()
-        body = live.log[number].body if live.log.first <= number < live.log.end else None
-        if isinstance(body, Incident):
-            self.show_incident(body)
+        event = live.log.get(number)
+        if event is not None and isinstance(event.body, Incident):
+            self.show_incident(event.body)
         else:
             self.panels.seek(number)
 

@@ -356,6 +356,19 @@ def test_all_messages_are_the_newest_matches_in_the_range(
     assert past.timeline.numbers == [7]
 
 
+def test_all_messages_include_those_that_did_not_fit_into_memory(past: Past) -> None:
+    source = past.watch([frame(n, text="x" * 300_000 if n % 2 else "") for n in range(20)])
+    assert source.log.dropped
+    assert past.timeline.numbers == list(range(20, 0, -1))
+
+
+def test_all_messages_are_limited_in_bytes(past: Past, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(messages, "MAX_BYTES", 3_000_000)
+    past.watch([frame(n, text="x" * 300_000) for n in range(20)])
+    assert past.timeline.numbers == list(range(20, 15, -1))
+    assert past.panel.incidents.is_limited
+
+
 @pytest.mark.parametrize("capacity", [None, 20])
 def test_slow_pattern_is_reported(past: Past, qtbot: QtBot, capacity: int | None) -> None:
     past.watch([frame(1, text="a" * 60 + "!")], capacity)

@@ -3,6 +3,7 @@
 The functions below find the event of an alert, and the events that are related to another one.
 """
 
+import sys
 from bisect import bisect_left, bisect_right
 from collections.abc import Iterable, Sequence
 from enum import IntEnum
@@ -14,15 +15,18 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from helios_desktop.core.model.event import Event, LeaderChange, LeaderLost, NodeReach, summary
+from helios_desktop.core.model.event_budget import MAX_BYTES, KeptEvents
 from helios_desktop.core.model.event_filter import EventFilter, TextMatcher, matches_event
-from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.event_types import EVENT_TYPES, Severity
 from helios_desktop.core.model.incident import Incident
 
 Int64s = npt.NDArray[np.int64]
 Codes = npt.NDArray[np.uint16]
 
 DEFAULT_CAPACITY: Final = 50_000
-MAX_FACETS: Final = 65_534
+_MIN_BYTES: Final = 2 * 1024 * 1024
+_FACET_BYTES: Final = 200
+"""Without its texts. With this size, the facets that fit into their budget have codes below 2**16."""
 NOT_KEPT: Final = -1
 OTHER_TYPES: Final = "other"
 AROUND_NS: Final = 10_000_000_000
@@ -45,8 +49,9 @@ class Facet(NamedTuple):
 
 
 class EventLog:
-    """The last `capacity` events, `first` to `end` - 1.
+    """The last `capacity` events, `first` to `end` - 1, as far as they fit into the memory budget (`KeptEvents`).
 
+    The time and the facet of an event that did not fit are still in `columns`.
     Their numbers begin at `start` and are never reused. If the events are recorded, the journal has the same numbers.
     """
 
@@ -56,7 +61,9 @@ class EventLog:
         self.revision = 0
         """Rises with each event that replaced another."""
         self._end = start
-        self._events: list[Event] = []
+        max_bytes = max(_MIN_BYTES, MAX_BYTES * min(capacity, DEFAULT_CAPACITY) // DEFAULT_CAPACITY)
+        self._events = KeptEvents(max_bytes)
+        self._free_facet_bytes = max_bytes // 8
         self._codes = np.zeros(capacity, dtype=np.uint16)
         self._at_ns = np.zeros(capacity, dtype=np.int64)
         self._facets: list[Facet] = []
@@ -64,13 +71,18 @@ class EventLog:
 
     @property
     def first(self) -> int:
-        """The number of the oldest event that is kept."""
+        """The number of the oldest event that may be kept."""
         return max(self.start, self._end - self.capacity)
+
+    @property
+    def complete_from(self) -> int:
+        """The number from which all events are kept."""
+        return max(self.first, self._events.dropped_until)
 
     @property
     def dropped(self) -> int:
         """How many events have been dropped."""
-        return self.first - self.start
+        return self._end - self.start - len(self._events)
 
     @property
     def end(self) -> int:
@@ -79,17 +91,17 @@ class EventLog:
 
     def __getitem__(self, number: int) -> Event:
         """Return the event with this number. Raises IndexError if it was dropped or does not exist yet."""
-        if not self.first <= number < self._end:
-            raise IndexError(f"event {number} is not kept: only {self.first} to {self._end - 1} are")
-        return self._events[self._slot(number)]
+        if (event := self.get(number)) is None:
+            raise IndexError(f"event {number} is not kept")
+        return event
+
+    def get(self, number: int) -> Event | None:
+        """Return the event with this number; None if it was dropped or does not exist yet."""
+        return self._events.get(number)
 
     def events(self, since: int) -> list[Event]:
-        """Return a copy of the events from number `since` on, oldest first."""
-        first = max(since, self.first)
-        if first >= self._end:
-            return []
-        begin, end = self._slot(first), self._slot(self._end)
-        return self._events[begin:end] if begin < end else self._events[begin:] + self._events[:end]
+        """Return the kept events from number `since` on, oldest first."""
+        return [event for event in map(self.get, range(max(since, self.first), self._end)) if event is not None]
 
     def extend(self, events: Iterable[Event]) -> Sequence[int]:
         """Append events, and drop the oldest ones if necessary. An event that completes an earlier one replaces it.
@@ -102,24 +114,19 @@ class EventLog:
         if event.completes is None:
             number = self._end
             self._end += 1
+            self._events.pop(number - self.capacity)
         elif (number := self._number_of(event.completes)) == NOT_KEPT:
             return NOT_KEPT
-        slot = self._slot(number)
-        if slot == len(self._events):
-            self._events.append(event)
-        else:
-            self._events[slot] = event
+        self._events.put(number, event)
+        slot = (number - self.start) % self.capacity
         self._codes[slot] = self._code(Facet(event.type, event.node, event.observer))
         self._at_ns[slot] = event.at_ns
         return number
 
-    def _slot(self, number: int) -> int:
-        return (number - self.start) % self.capacity
-
     def _number_of(self, event: Event) -> int:
         """Return the number of an event that is about to be replaced; `NOT_KEPT` if it was dropped."""
         for number in range(self._end - 1, self.first - 1, -1):
-            if self._events[self._slot(number)] is event:
+            if self._events.get(number) is event:
                 self.revision += 1
                 return number
         return NOT_KEPT
@@ -138,7 +145,7 @@ class EventLog:
         return self._at_ns[slots], self._codes[slots]
 
     def select(self, event_filter: EventFilter, since: int, until: int | None = None) -> list[int]:
-        """Return the numbers of the matching events in [since, until), oldest first.
+        """Return the numbers of the kept events that match in [since, until), oldest first.
 
         Raises `PatternError` if the filter's pattern is invalid. A search for text is slow, so the window calls this
         with one short range after the other.
@@ -160,25 +167,24 @@ class EventLog:
         if event_filter.until_ns is not None:
             matches &= at_ns < event_filter.until_ns
         numbers: list[int] = (np.flatnonzero(matches) + start).tolist()
+        if start < self.complete_from:
+            numbers = [number for number in numbers if self._events.get(number) is not None]
         matcher = TextMatcher(event_filter)
-        if matcher.is_empty and self._has_all_facets:
+        if matcher.is_empty and self._free_facet_bytes > 0:
             return numbers
-        candidates = ((number, self._events[self._slot(number)]) for number in numbers)
+        candidates = ((number, self[number]) for number in numbers)
         return [
             number
             for number, event in candidates
             if event_filter.matches_names(event.node, event.observer) and matches_event(matcher, event)
         ]
 
-    @property
-    def _has_all_facets(self) -> bool:
-        return len(self._facets) <= MAX_FACETS
-
     def _code(self, facet: Facet) -> int:
-        # A hostile server could invent a new type for each message. From some point on they all share the last code.
-        if facet not in self._code_of and len(self._facets) >= MAX_FACETS:
-            facet = Facet(OTHER_TYPES, "", "")
+        # A hostile server could invent a new type or node for each message. From some point on they share codes.
+        if facet not in self._code_of and self._free_facet_bytes <= 0:
+            facet = Facet(facet.type if facet.type in EVENT_TYPES else OTHER_TYPES, "", "")
         if facet not in self._code_of:
+            self._free_facet_bytes -= _FACET_BYTES + sum(map(sys.getsizeof, facet))
             self._code_of[facet] = len(self._facets)
             self._facets.append(facet)
         return self._code_of[facet]

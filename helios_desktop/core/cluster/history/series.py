@@ -37,6 +37,8 @@ MAX_METRICS: Final = 128
 """The maximum number of series of custom metrics per cluster. The first ones that were reported are kept."""
 MAX_SERIES: Final = 2_000
 """The maximum number of series per cluster, because a server can invent a new peer with each message."""
+MAX_BYTES: Final = 64 * 1024 * 1024
+"""For the samples of a cluster. If there are many series, each keeps fewer, but all since the last checkpoint."""
 ROUND_TRIP_VALID_S: Final = 45.0
 """etcd publishes the round trip to a peer only every 30 s."""
 MEAN_VALID_S: Final = 45.0
@@ -47,6 +49,8 @@ _MAX_VALUE: Final = 1e200
 """Beyond this, the ticks of an axis or a sum could become infinite."""
 _STORED_DTYPE: Final = "<f8"
 _FLOAT_BYTES: Final = 8
+_SAMPLE_BYTES: Final = 4 * _FLOAT_BYTES
+"""A time and a value, each twice."""
 
 Array = npt.NDArray[np.float64]
 Stat = Literal["p50", "p90", "p99", "avg", "min", "max", "value"]
@@ -164,6 +168,7 @@ class Series:
         "_breaks_s",
         "_capacity",
         "_count",
+        "_limit",
         "_origin",
         "_period_s",
         "_start",
@@ -179,6 +184,7 @@ class Series:
         self.last_s = -math.inf
         """The time of the latest sample; minus infinity before the first."""
         self._capacity = _FIRST_CAPACITY
+        self._limit = CAPACITY
         # A ring buffer with a second copy behind it, so that the latest samples are always one contiguous range.
         # `array` is faster than numpy at writing single values; numpy reads the same memory.
         self._times = _buffer(_FIRST_CAPACITY)
@@ -234,7 +240,7 @@ class Series:
         if len(times) != len(values) or not is_in_order or not (np.abs(values) < _MAX_VALUE).all():
             raise ValueError("samples are invalid or not in order")
         while series._capacity < len(times):
-            series._grow()
+            series._resize(2 * series._capacity)
         series._write(times, values)
         series._count = series.version = len(times)
         series._breaks_s = [break_s for tail in tails for break_s in tail.breaks_s if break_s > times[0]]
@@ -261,8 +267,8 @@ class Series:
         self.last_s = time_s
         self._origin = origin
         if self._count == self._capacity:
-            if self._capacity < CAPACITY:
-                self._grow()
+            if self._capacity < self._limit:
+                self._resize(2 * self._capacity)
             else:
                 self._drop_oldest()
         # Inlined for speed: this runs for every sample.
@@ -284,15 +290,23 @@ class Series:
         while self._count > 1 and self._times[self._start] < time_s:
             self._drop_oldest()
 
+    def limit(self, count: int) -> None:
+        """Keep only the latest `count` samples from now on."""
+        self._limit = count
+        while self._count > count:
+            self._drop_oldest()
+        if self._capacity > count:
+            self._resize(count)
+
     def _drop_oldest(self) -> None:
         self._start = (self._start + 1) % self._capacity
         self._count -= 1
         while self._breaks_s and self._breaks_s[0] <= self._times[self._start]:
             del self._breaks_s[0]
 
-    def _grow(self) -> None:
+    def _resize(self, capacity: int) -> None:
         times, values = self.times_s, self.values
-        self._capacity = min(2 * self._capacity, CAPACITY)
+        self._capacity = min(capacity, self._limit)
         self._times, self._values, self._start = _buffer(self._capacity), _buffer(self._capacity), 0
         self._write(times, values)
 
@@ -311,6 +325,7 @@ class SeriesStore:
 
     def __init__(self) -> None:
         self._series: dict[SeriesKey, Series] = {}
+        self._limit = CAPACITY
 
     def keys(self) -> Sequence[SeriesKey]:
         """Return the keys of all series that have a sample, sorted."""
@@ -498,6 +513,11 @@ class SeriesStore:
             if len(self._series) >= MAX_SERIES or len(key.name) > MAX_TEXT:
                 return
             series = self._series[key] = Series()
+            series.limit(self._limit)
+        while len(self._series) * self._limit * _SAMPLE_BYTES > MAX_BYTES:
+            self._limit //= 2
+            for other in self._series.values():
+                other.limit(self._limit)
         if observer is None:
             # Only a time without any status is a gap in the merged view.
             blind = state.blind_spans[-1] if state.blind_spans else None

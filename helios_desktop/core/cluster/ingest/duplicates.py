@@ -10,6 +10,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.cluster.state import ClusterState, ObserverState, PendingEvent, PendingKey
 from helios_desktop.core.model.event import Event, Fact
+from helios_desktop.core.model.event_budget import event_bytes
 from helios_desktop.core.model.messages import PUSHED, Body, CustomMetrics, PeerChange, Snapshot, StateChange
 from helios_desktop.core.model.observation import STATUS_PERIOD_NS, Observation
 from helios_desktop.core.model.report import role_of
@@ -17,6 +18,7 @@ from helios_desktop.core.model.report import role_of
 SAME_CHANGE_WITHIN_NS: Final = 3 * STATUS_PERIOD_NS
 """A later report is about another change."""
 MAX_PENDING: Final = 64
+_MAX_PENDING_BYTES: Final = 8 * 1024 * 1024
 
 
 def fill_push(state: ClusterState, observer: ObserverState, body: Body) -> tuple[Body, str]:
@@ -108,8 +110,9 @@ def remember_events(state: ClusterState, events: list[Event], missing: str) -> C
                 kept[key] = PendingEvent(event, lacks)
     if kept is None:
         return state
-    while len(kept) > MAX_PENDING:
-        del kept[next(iter(kept))]
+    size = sum(event_bytes(pending.event) for pending in kept.values())
+    while len(kept) > MAX_PENDING or size > _MAX_PENDING_BYTES:
+        size -= event_bytes(kept.pop(next(iter(kept))).event)
     return replace(state, pending_events=kept)
 
 

@@ -9,12 +9,15 @@ from typing import Any, Final, TypeVar
 
 from msgspec.structs import replace
 
-from helios_desktop.core.model.messages import MAX_MEMBERS, PeerChange
+from helios_desktop.core.model.event_budget import metric_bytes, metrics_bytes
+from helios_desktop.core.model.messages import MAX_MEMBERS, CustomMetrics, PeerChange
 from helios_desktop.core.model.report import Alarm, ListedMember, MemberReport, MemberStatus, Sourced, safe_name
 from helios_desktop.core.sources.reader import Reading
 
 MAX_ALARMS: Final = 2 * MAX_MEMBERS
 """Each member can raise both kinds."""
+MAX_METRICS_BYTES: Final = 8 * 1024 * 1024
+"""For the custom metrics of one server, which add up over its messages."""
 
 T = TypeVar("T")
 
@@ -29,9 +32,24 @@ def limit_reading(before: MemberReport, reading: Reading[Any]) -> Reading[Any]:
         return reading
     if _has_too_many(report):
         return replace(reading, report=before, is_malformed=True)
+    metrics = report.metrics
+    if metrics is not None and metrics is not before.metrics and metrics_bytes(metrics.value) > MAX_METRICS_BYTES:
+        report = replace(report, metrics=replace(metrics, value=_fitting(metrics.value)))
+        reading = replace(reading, report=report, is_partly_parsed=True)
     if _are_safe(_new_names(before, report)):
         return reading
     return replace(reading, report=_with_safe_names(before, report))
+
+
+def _fitting(table: CustomMetrics) -> CustomMetrics:
+    """Return the table without its largest metrics."""
+    sizes = {name: metric_bytes(name, metric) for name, metric in table.metrics.items()}
+    kept, size = dict(table.metrics), sum(sizes.values())
+    for name in sorted(sizes, key=sizes.__getitem__, reverse=True):
+        if size > MAX_METRICS_BYTES:
+            size -= sizes[name]
+            del kept[name]
+    return replace(table, metrics=kept, is_complete=False)
 
 
 def _are_safe(names: list[str]) -> bool:

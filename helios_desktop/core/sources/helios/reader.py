@@ -5,6 +5,7 @@ so one status can overtake another. Only the demo gateway numbers its messages. 
 clock and the uptime of the node show the order.
 """
 
+import hashlib
 from collections.abc import Sequence
 from typing import Final
 
@@ -13,6 +14,7 @@ from msgspec.structs import replace
 
 from helios_desktop.core.model.json_codec import DECODE_ERRORS, decode_as
 from helios_desktop.core.model.messages import (
+    MAX_TEXT,
     PUSHED,
     Body,
     CustomMetrics,
@@ -81,7 +83,7 @@ class Memory(Struct, frozen=True, gc=False):
     boot, seq:        from the envelope of the demo gateway's last message on this connection
     previous_seq:     `seq` of the last connection, until the first message shows whether the gateway continues there
     ended_boot:       `boot` of the last simulation that ended
-    recent_pushes:    texts of the last pushed changes, to recognise one that arrives twice
+    recent_pushes:    the `_fingerprint` of the last pushed changes, to recognise one that arrives twice
     ping_ns:          when the JSON ping was sent that has no pong yet; rtt_ns: how long the last one took
     clock_offset_ns:  the gateway's clock minus ours, from that ping. It may be `offset_error_ns` more
     """
@@ -171,7 +173,7 @@ def _read_frame(
         if message.simulated and is_resumed is not None:
             has_simulation_ended = all(other.ended_boot != memory.boot for other in others)
             memory, report = replace(memory, ended_boot=memory.boot), MemberReport(report.node)
-    is_repeated = type(body) in PUSHED and observation.text in memory.recent_pushes
+    is_repeated = type(body) in PUSHED and _fingerprint(observation.text) in memory.recent_pushes
     is_old = is_repeated or _is_stale(memory, report, message, observation)
     lost, missed = _lost_before(memory, message), _missed_statuses(memory, report, body, observation)
     rtt_ns = offset_ns = None
@@ -207,10 +209,16 @@ def _capabilities(memory: Memory) -> Capabilities | None:
     return None if memory.status is None else _DOCUMENTED
 
 
+def _fingerprint(text: str) -> str:
+    """Return a short text itself, and the hash of a long one."""
+    return text if len(text) <= MAX_TEXT else hashlib.sha256(text.encode(errors="replace")).hexdigest()
+
+
 def _remember_envelope(memory: Memory, message: DecodedFrame, observation: Observation) -> Memory:
     # Without a fraction of a second, two different changes can have the same text.
     if type(message.body) in PUSHED and message.seq is None and "." in message.timestamp:
-        memory = replace(memory, recent_pushes=(*memory.recent_pushes[-MAX_REMEMBERED_PUSHES + 1 :], observation.text))
+        pushes = (*memory.recent_pushes[-MAX_REMEMBERED_PUSHES + 1 :], _fingerprint(observation.text))
+        memory = replace(memory, recent_pushes=pushes)
     if message.boot is None and message.seq is None:
         return memory
     return replace(

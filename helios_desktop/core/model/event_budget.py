@@ -1,0 +1,95 @@
+"""How much memory events use, and a store that keeps them within a budget. The journal has all of them."""
+
+import sys
+from collections import Counter, OrderedDict, defaultdict
+from typing import Final
+
+from helios_desktop.core.model.event import Event, Fact
+from helios_desktop.core.model.event_types import EVENT_TYPES
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.messages import CustomMetrics, Metric, Status
+
+MAX_BYTES: Final = 32 * 1024 * 1024
+"""The usual budget of anything that keeps events."""
+_EVENT_BYTES: Final = 600
+_METRIC_BYTES: Final = 320
+_LABEL_BYTES: Final = 150
+_NUMBER_BYTES: Final = 32
+"""What CPython needs for each of these, apart from the characters of their texts."""
+_LARGE_BYTES: Final = 64 * 1024
+
+_Group = tuple[str, bool]
+
+
+def metric_bytes(name: str, metric: Metric) -> int:
+    """Return about how much memory a metric uses."""
+    size = _METRIC_BYTES + len(name) + len(metric.type) + len(metric.help)
+    size += len(metric.name or "") + len(metric.created_at or "") + len(metric.updated_at or "")
+    if metric.labels:
+        size += sum(_LABEL_BYTES + len(key) + len(value) for key, value in metric.labels.items())
+    return size + _NUMBER_BYTES * (len(metric.buckets or ()) + len(metric.observations or ()))
+
+
+def metrics_bytes(body: Fact) -> int:
+    """Return about how much memory the metrics in a body use. Nothing else is many times as large as its text."""
+    table = body.custom_metrics if type(body) is Status else body if type(body) is CustomMetrics else None
+    return 0 if table is None else sum(map(metric_bytes, table.metrics, table.metrics.values()))
+
+
+def event_bytes(event: Event) -> int:
+    """Return about how much memory an event uses, if it shares nothing with others."""
+    size = _EVENT_BYTES + 2 * sys.getsizeof(event.observation.text) + metrics_bytes(event.body)
+    for seen in event.evidence:
+        size += 0 if seen is event.observation else sys.getsizeof(seen.text)
+    if type(event.body) is Incident:
+        size += sum(sys.getsizeof(clue.message.text) for clue in event.body.clues if clue.message is not None)
+    return size
+
+
+class KeptEvents:
+    """Events by their numbers, within `max_bytes`.
+
+    To make room, the type that uses the most memory loses its oldest event, and large events count as a type of their
+    own. So a flood displaces only itself, and rare events stay.
+
+    dropped_until: no event with this number or a higher one was dropped to make room
+    """
+
+    def __init__(self, max_bytes: int = MAX_BYTES) -> None:
+        self.dropped_until = 0
+        self._free_bytes = max_bytes
+        self._events: dict[int, tuple[Event, _Group]] = {}
+        self._sizes: dict[_Group, OrderedDict[int, int]] = defaultdict(OrderedDict)
+        self._used = Counter[_Group]()
+
+    def __len__(self) -> int:
+        return len(self._events)
+
+    def get(self, number: int) -> Event | None:
+        """Return an event; None if it is not kept."""
+        found = self._events.get(number)
+        return None if found is None else found[0]
+
+    def put(self, number: int, event: Event) -> None:
+        """Add or replace an event. One that is larger than the budget is dropped at once."""
+        self.pop(number)
+        size = event_bytes(event)
+        group = event.type if event.type in EVENT_TYPES else "", size > _LARGE_BYTES
+        self._events[number] = event, group
+        self._sizes[group][number] = size
+        self._used[group] += size
+        self._free_bytes -= size
+        while self._free_bytes < 0:
+            oldest = next(iter(self._sizes[max(self._used, key=self._used.__getitem__)]))
+            self.pop(oldest)
+            self.dropped_until = max(self.dropped_until, oldest + 1)
+
+    def pop(self, number: int) -> Event | None:
+        """Remove an event and return it; None if it is not kept."""
+        if number not in self._events:
+            return None
+        event, group = self._events.pop(number)
+        size = self._sizes[group].pop(number)
+        self._used[group] -= size
+        self._free_bytes += size
+        return event

@@ -1,0 +1,113 @@
+"""Whatever a server can make grow has a budget in bytes, and a flood displaces only itself."""
+
+import gc
+import json
+import tracemalloc
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.cluster.history import event_log, series
+from helios_desktop.core.cluster.ingest import duplicates, limits
+from helios_desktop.core.cluster.projection import ClusterProjection, blank_projection
+from helios_desktop.core.export.event_source import EVERYTHING, source_of
+from helios_desktop.core.journal.writer import Checkpoint
+from helios_desktop.core.journal.writer_thread import WriteQueue
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.observation import Kind, Observation
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from tests.qt.recordings import begin
+
+MIB = 1024 * 1024
+START_NS = 1_800_000_000 * NS
+LONG = "x" * 200_000
+STATUS = {"node_id": "node1", "state": "Leader", "term": 6, "commit_index": 1, "leader": "node1", "peers": ["node2"]}
+STATS = {"count": 1, "avg_value_ms": 1.0, "min_value_ms": 1.0, "max_value_ms": 1.0}
+GAUGE = {"type": "gauge", "value": 1}
+Message = tuple[str, object]
+
+FLOODS: dict[str, Callable[[int], Message]] = {
+    "many metrics": lambda n: ("custom_metrics", {f"m{i}": {"type": "gauge", "value": n} for i in range(600)}),
+    "long names of metrics": lambda n: ("custom_metrics", {f"{n}{LONG}": GAUGE}),
+    "long labels": lambda n: ("custom_metrics", {f"m{n}": GAUGE | {"labels": {LONG: ""}}}),
+    "long histograms": lambda n: ("custom_metrics", {f"m{n}": GAUGE | {"observations": [0.5] * 7_000}}),
+    "large errors": lambda _n: ("error", {"error": LONG}),
+    "new types": lambda n: (f"type{n}", LONG),
+    "malformed": lambda _n: ("state_change", LONG),
+    "large pushes": lambda n: ("peer_change", {"peer_id": f"p{n}", "event_type": "removed", "padding": LONG}),
+    "large statuses": lambda n: ("status", STATUS | {"commit_index": n, "padding": LONG}),
+}
+
+
+def frame(at_ns: int, message: Message) -> Observation:
+    text = json.dumps({"type": message[0], "timestamp": format_timestamp(at_ns + 1_000_000), "data": message[1]})
+    return Observation("node1", 1, at_ns, Kind.FRAME, text)
+
+
+def send(projection: ClusterProjection, *messages: Message) -> None:
+    for message in messages:
+        projection.apply(frame(projection.state.now_ns + NS // 10, message))
+
+
+@pytest.mark.parametrize("flood", FLOODS)
+def test_flood_stays_within_the_budgets_and_leaves_rare_events(flood: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(limits, "MAX_METRICS_BYTES", MIB)
+    monkeypatch.setattr(duplicates, "_MAX_PENDING_BYTES", MIB)
+    projection = blank_projection(START_NS, max_events=2_000)
+    send(
+        projection,
+        ("status", STATUS),
+        ("error", {"error": "disk full"}),
+        ("state_change", {"old_state": "Follower", "new_state": "Leader", "term": 6}),
+        ("peer_change", {"peer_id": "node3", "event_type": "added", "peer_address": "node3:1"}),
+    )
+    rare = projection.log.events(0)
+    tracemalloc.start()
+    try:
+        for number in range(1, 41):
+            send(projection, FLOODS[flood](number))
+        gc.collect()
+        used, _peak = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert used < 4.5 * MIB
+    assert projection.log.events(0)[: len(rare)] == rare
+    assert len(projection.log.select(EVERYTHING, 0)) + projection.log.dropped == projection.log.end
+
+
+def test_new_types_do_not_hide_a_known_one_from_filters() -> None:
+    projection = blank_projection(START_NS, max_events=2_000)
+    send(projection, *((f"{number:01000}", None) for number in range(400)), ("error", {"error": "disk full"}))
+    assert len(projection.log.facets) < 300
+    assert projection.log.select(EventFilter(types=frozenset({"error"})), 0) == [400]
+
+
+def test_many_series_share_one_budget(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(series, "MAX_BYTES", 64 * 1024)
+    projection = blank_projection(START_NS)
+    latency = {"aggregated": {f"append{number}": STATS | {"p99_value_ms": 1.0} for number in range(10)}}
+    send(projection, ("status", STATUS), *[("latency", latency)] * 60)
+    kept = [one for key, one in projection.series.items() if key.kind == "rpc"]
+    assert [one.last_s for one in kept] == [projection.state.now_ns / NS] * 40
+    assert 500 < sum(map(len, kept)) <= 64 * 1024 // 32
+
+
+def test_write_queue_counts_parsed_metrics_and_checkpoints() -> None:
+    recorded = blank_projection(START_NS).apply(frame(START_NS, FLOODS["many metrics"](1)))
+    queue = WriteQueue(MIB)
+    queue.put_checkpoint(Checkpoint(START_NS, 0, 0, bytes(MIB // 2), b""))
+    queue.put([recorded] * 10)
+    assert (queue.waiting, queue.lost) == (2, 8)
+
+
+async def test_export_has_the_events_that_memory_has_dropped(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(event_log, "MAX_BYTES", 2 * MIB)
+    story = await begin(tmp_path / "a.journal")
+    monitor = story.monitor
+    monitor._apply(*(frame(monitor.state.now_ns, FLOODS["large errors"](number)) for number in range(20)))
+    source = source_of(monitor)
+    await monitor.close_recording()
+    assert monitor.log.dropped
+    with source.open(EventFilter(types=frozenset({"error"}))) as reader:
+        assert [LONG in event.observation.text for block in reader.events() for event in block] == [True] * 20
