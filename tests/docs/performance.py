@@ -59,8 +59,10 @@ Both sides of a ratio are measured in the same run. Absolute figures are worse o
 12. Generated logs of three members become a recording. The peer is `jq -c 'select(.level=="warn")'`.
 13. The etcd of row 10 under 40 names, polled every 2 s, on recorders with one NATS server: means of 20 s. The idle cost
     is that of the third recorder of a single cluster.
+14. A process without a window watches and records a gateway that sends its metrics every 5 s, for two virtual hours.
+    The peer is the same with 10 metrics.
 """
-ROWS: Final = range(1, 14)
+ROWS: Final = range(1, 15)
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,20 @@ from typing import Final
 
 from helios_desktop.core.system.process import tune
 from tests.docs import performance
-from tests.tools.benchmarks import clusters, day, fleet, gateway, hours, idle, logs, recording, results, start, window
+from tests.tools.benchmarks import (
+    clusters,
+    day,
+    fleet,
+    gateway,
+    hours,
+    idle,
+    logs,
+    many_metrics,
+    recording,
+    results,
+    start,
+    window,
+)
 from tests.tools.benchmarks.figure import Figure
 from tests.tools.benchmarks.words import COLUMNS, cells, verdict
 
@@ -29,6 +42,7 @@ MEASURES: Final[dict[int, Callable[[bool], list[Figure]]]] = {
     11: clusters.measure_isolation,
     12: logs.measure,
     13: fleet.measure,
+    14: many_metrics.measure,
 }
 """Each takes `is_tiny`: the tests run it at a size that only shows that it works."""
 SLOW_ROWS: Final = frozenset({6, 7})

@@ -1,0 +1,84 @@
+"""Row 14: the memory of a monitor whose gateway has many custom metrics.
+
+As a program, it prints the MiB of its process after half of the messages and after all.
+"""
+
+import asyncio
+import random
+import sys
+import tempfile
+from pathlib import Path
+from typing import Final
+
+from helios_desktop.core.config.cluster_config import ClusterConfig
+from helios_desktop.core.journal.recorder import Recorder
+from helios_desktop.core.model.json_codec import encode
+from helios_desktop.core.model.observation import (
+    ConnectionChange,
+    Kind,
+    Observation,
+    Phase,
+    connection_observation,
+    tick,
+)
+from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.monitor.recorded import describe_run
+from helios_desktop.core.sources.address_parser import parse_address
+from helios_desktop.core.sources.net.credentials import Credentials
+from helios_desktop.core.system.process import tune
+from tests.tools.benchmarks.figure import Figure, Peer
+from tests.tools.benchmarks.process import output, own_mib
+from tests.tools.truth.gateway import START_NS
+
+PERIODS: Final = 1_440
+"""Two hours, with one message of metrics every 5 s."""
+
+
+def measure(is_tiny: bool) -> list[Figure]:
+    """Run a process with 10 metrics, and one with 1 000."""
+    periods = str(4 if is_tiny else PERIODS)
+    (_half, few_mib), (half_mib, many_mib) = (
+        map(float, output("many_metrics", count, periods).split()) for count in ("10", "1000")
+    )
+    return [
+        Figure("1 000 custom metrics: memory", many_mib, "MiB", most=2, peer=Peer("10 metrics", few_mib)),
+        Figure("1 000 custom metrics: growth in the second hour", (many_mib / half_mib - 1) * 100, "%", most=10),
+    ]
+
+
+def _period(number: int, metrics: int) -> list[Observation]:
+    at_ns = START_NS + 5 * number * NS
+    status = {"node_id": "node1", "state": "Leader", "term": 5, "commit_index": number, "leader": "node1", "peers": []}
+    table = {
+        f"requests_{index}_total": {"type": "counter", "help": "Total number of requests", "value": number + index}
+        for index in range(metrics)
+    }
+    frames = (
+        encode({"type": kind, "timestamp": format_timestamp(at_ns), "data": data}).decode()
+        for kind, data in (("status", status), ("custom_metrics", table))
+    )
+    ticks = (tick(at_ns + second * NS) for second in range(5))
+    return [*(Observation("node1", 1, at_ns, Kind.FRAME, text) for text in frames), *ticks]
+
+
+async def _print_sizes(folder: Path, metrics: int, periods: int) -> None:
+    config = ClusterConfig("Benchmark", (parse_address("node1:8080"),), Credentials())
+    recorder = Recorder(folder / "a.journal", describe_run(config, START_NS))
+    await recorder.open()
+    monitor = Monitor(config, now_ns=lambda: START_NS, rng=random.Random(1), recorder=recorder)
+    monitor.apply_relayed(monitor.checkpoint())
+    monitor.apply_relayed([connection_observation("node1", 1, START_NS, ConnectionChange(Phase.LIVE))])
+    for number in range(1, periods + 1):
+        monitor.apply_relayed(_period(number, metrics))
+        if number % 20 == 0:
+            await monitor.flush_recording()
+        if number in {periods // 2, periods}:
+            print(own_mib())
+    assert await monitor.close_recording() == 0
+
+
+if __name__ == "__main__":
+    tune()
+    with tempfile.TemporaryDirectory() as temporary:
+        asyncio.run(_print_sizes(Path(temporary), int(sys.argv[1]), int(sys.argv[2])))
