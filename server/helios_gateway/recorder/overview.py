@@ -41,7 +41,7 @@ class Overview:
     unread: a journal with incidents that may be missing. It is read only when a page is open
     """
 
-    def __init__(self, name: str, environment: str) -> None:
+    def __init__(self, name: str, environment: str, rows: Iterable[IncidentRow] = ()) -> None:
         self.unread: Path | None = None
         self._name = name
         self._environment = environment
@@ -50,6 +50,7 @@ class Overview:
         self._is_reading = False
         self._past_steps: dict[_Key, _Steps] = {}
         self._past_steps_basis: object = None
+        self._merge(rows)
 
     def add(self, events: Iterable[Event]) -> None:
         """Apply the events that are about incidents, as they are recorded."""
@@ -60,19 +61,24 @@ class Overview:
         """Stop reading the journal."""
         await self._tasks.close()
 
+    def rows(self) -> tuple[list[IncidentRow], bool]:
+        """Return the recorded incidents, the latest first, and whether older ones are still being read."""
+        if self.unread is not None and not self._is_reading:
+            self._tasks.start(self._read(self.unread), "reading incidents")
+            self.unread, self._is_reading = None, True
+        return list(self._rows.values()), self._is_reading
+
     def describe(self, state: ClusterState, now_ns: int) -> dict[str, Any]:
         """Return the page's data as a JSON object. Open incidents come before the latest.
 
         `advice` has the steps for each of `incidents`. While `is_reading`, older incidents can be missing.
         """
-        if self.unread is not None and not self._is_reading:
-            self._tasks.start(self._read(self.unread), "reading incidents")
-            self.unread, self._is_reading = None, True
+        rows, is_reading = self.rows()
         health = assess(state, now_ns)
         members = sorted(health.members.values(), key=lambda member: member.id)
         lasting = {row.incident.key: row for row in open_rows(state, now_ns)}
         current = _latest_first(lasting.values())[:MAX_INCIDENTS]
-        past = [row for key, row in self._rows.items() if key not in lasting][: MAX_INCIDENTS - len(current)]
+        past = [row for row in rows if row.incident.key not in lasting][: MAX_INCIDENTS - len(current)]
         since_ns = health.since_ns
         return {
             "cluster": self._name,
@@ -96,7 +102,7 @@ class Overview:
             ],
             "incidents": [_describe_incident(row) for row in current + past],
             "advice": [*(_steps(row, state) for row in current), *self._advise(past, state)],
-            "is_reading": self._is_reading,
+            "is_reading": is_reading,
         }
 
     async def _read(self, journal: Path) -> None:

@@ -222,7 +222,8 @@ class Fleet:
 
     async def _send_overview(self, message: Msg) -> None:
         if (cluster := self._requested(message)) and cluster.is_mine:
-            await self._nats.client.publish(message.reply, pack(cluster.overview()))
+            with suppress(*FAILURES):  # if it is too large for NATS, the other recorder watches the cluster itself
+                await self._nats.client.publish(message.reply, cluster.shared_overview())
 
     async def _store_recording(self, message: Msg) -> None:
         if cluster := self._requested(message):

@@ -9,8 +9,6 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any, Final, Protocol
 
-import msgspec
-
 from helios_desktop.core.alerts.notifier import Notifier
 from helios_desktop.core.alerts.reconciler import OWN_KINDS
 from helios_desktop.core.cluster.state import ClusterState
@@ -25,7 +23,8 @@ from helios_gateway.recorder.checks import why_not_observing
 from helios_gateway.recorder.nats.division import WATCHERS, Standing
 from helios_gateway.recorder.nats.recordings import HOUR_NS, SharedRecordings, is_complete
 from helios_gateway.recorder.nats.shared_alerts import SharedAlerts
-from helios_gateway.recorder.nats.storage import FAILURES, Bucket, shared_name, unpack
+from helios_gateway.recorder.nats.shared_overview import describe_shared, pack_overview
+from helios_gateway.recorder.nats.storage import FAILURES, Bucket, shared_name
 from helios_gateway.recorder.observed_cluster import ObservedCluster
 
 WARM_S: Final = 15.0
@@ -37,8 +36,6 @@ _RECORDING_S: Final = 10.0
 _NOT_MINE: Final = {
     is_watched: ClusterReadiness({}, {}, is_watched=is_watched, is_alerting=False) for is_watched in (False, True)
 }
-_Row = dict[str, str | int | bool | None]
-_decoder: Final = msgspec.json.Decoder(dict[str, str | bool | list[_Row | list[_Row]] | None])
 
 _log = logging.getLogger(__name__)
 
@@ -135,7 +132,7 @@ class SharedCluster(ObservedCluster):
         return dataclasses.replace(readiness, checks={**readiness.checks, Check.SHARING: self._fleet.problem})
 
     def overview(self) -> dict[str, Any]:
-        """Return what the web page shows. For the cluster of others, that is their response to the previous call."""
+        """Return what the web page shows. For the cluster of others, it is built from their previous response."""
         if not self.is_mine:
             if not self._runs("overview"):
                 self._tasks["overview"] = self._fleet.tasks.start(self._ask_for_overview())
@@ -143,6 +140,12 @@ class SharedCluster(ObservedCluster):
                 return dict(self._description)
         now_ns = time.time_ns()
         return super().overview() or self._overview.describe(ClusterState(now_ns=now_ns), now_ns) | {"is_reading": True}
+
+    def shared_overview(self) -> bytes:
+        """Return the data from which another recorder builds its page."""
+        monitor = self._monitor
+        state, now_ns = (monitor.state, monitor.now_ns()) if monitor else (ClusterState(), time.time_ns())
+        return pack_overview(state, now_ns, self._overview, self.readiness().problems)
 
     async def write_recording(self, target: Path, since_ns: int, until_ns: int) -> bool:
         """Write what any recorder has of that time to a new file. Return False if that is nothing. Raises OSError."""
@@ -206,7 +209,7 @@ class SharedCluster(ObservedCluster):
         for recorder in self._fleet.other_watchers(self.key)[:WATCHERS]:
             with suppress(*FAILURES):
                 data = await self._fleet.ask(recorder, "overview", self.key, _OVERVIEW_S / 3)
-                self._description = {"advice": [], **unpack(data, _decoder, "the overview")}
+                self._description = describe_shared(data, self._config, recorder)
                 self._described_s = time.monotonic()
                 return
         self.keep_watched()
