@@ -1,5 +1,7 @@
 """Conditions and alerts. `conditions.py` finds the conditions, and turns them into alerts."""
 
+from typing import NamedTuple
+
 from msgspec import Struct
 
 from helios_desktop.core.config.settings import AlertKind
@@ -7,6 +9,17 @@ from helios_desktop.core.model.event_types import Severity
 
 AlertKey = tuple[AlertKind, str]
 """Kind and subject."""
+
+
+class Trouble(NamedTuple):
+    """A part of a condition that is worth a notification.
+
+    name:       such as `outage` or `lost n1`. It means the same to all recorders, and stays if a cause becomes clearer
+    occurrence: rises if it comes back; 0 if that is no news. Each run counts for itself, so this is never shared
+    """
+
+    name: str
+    occurrence: int = 0
 
 
 class Condition(Struct, frozen=True, gc=False):
@@ -26,8 +39,8 @@ class Condition(Struct, frozen=True, gc=False):
     severity: Severity
     since_ns: int | None = None
     nodes: tuple[str, ...] = ()
-    due: frozenset[str] = frozenset()
-    named: frozenset[str] = frozenset()
+    due: frozenset[Trouble] = frozenset()
+    named: frozenset[Trouble] = frozenset()
 
     @property
     def key(self) -> AlertKey:
@@ -44,7 +57,7 @@ class Alert(Struct, frozen=True, gc=False):
     until_ns: when it was resolved; None while it is active
     after_ns: it was resolved after this time and until `until_ns`
     times:    how often the condition was true, if it came back soon
-    troubles: what was announced of an incident so far; see `Urgency`
+    troubles: what was announced so far; see `Urgency`
     nodes:    the members that `text` is about
     """
 
@@ -58,7 +71,7 @@ class Alert(Struct, frozen=True, gc=False):
     until_ns: int | None = None
     times: int = 1
     nodes: tuple[str, ...] = ()
-    troubles: frozenset[str] = frozenset()
+    troubles: frozenset[Trouble] = frozenset()
 
     @property
     def key(self) -> AlertKey:

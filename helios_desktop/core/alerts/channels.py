@@ -44,6 +44,8 @@ _REQUEST_TIMEOUT: Final = 408
 _CHAT_ESCAPES: Final = str.maketrans({"&": "&amp;", "<": "&lt;", ">": "&gt;"})
 _CHAT_MARKUP: Final = re.compile(r"[@#~\]]|:(?=/|[^\W\d])|\.(?=[^\W\d])")
 """Where a chat would find a mention, a channel or a link, as in `@all`, `[a](b)`, `https://` and `example.com`."""
+_LINK: Final = re.compile(r":(?=//)|\bwww(?=\.)", re.IGNORECASE)
+"""No notification has a link of ours. But a server can put one into a name, and another recorder into any text."""
 _NOT_A_PROGRAM: Final = re.compile(r"\w+=|https?://")
 """A variable, as in a shell, or a URL. It can be a secret, and errors name the program."""
 _Time = Annotated[int, Meta(ge=0, le=2**63 - 1)]
@@ -63,7 +65,7 @@ class Notification(Struct, frozen=True):
     repeat:      0 for the first notification, and higher for each update or reminder
     is_end_seen: False if it ended at some time before `until_ns`, while the monitor did not run
     nodes:       the members that this or an earlier notification of the alert is about
-    troubles:    likewise, what was announced of an incident
+    troubles:    likewise, what was announced; see `SentAlert.announcement`
     """
 
     cluster: str
@@ -191,7 +193,7 @@ def notification_record(notification: Notification) -> dict[str, str | int | Non
         word = notification.severity.name.capitalize() + (" (update)" if notification.repeat else "")
         text = f"{word}: {name}: {summary} Since {since}."
     return {
-        "text": text,
+        "text": _LINK.sub("\\g<0>\u200b", text),
         "id": incident,
         "status": "active" if until_ns is None else "resolved",
         "severity": notification.severity.name.lower(),

@@ -10,7 +10,7 @@ from typing import Final
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition
+from helios_desktop.core.alerts.alert import Alert, AlertKey, Condition, Trouble
 from helios_desktop.core.alerts.urgency import find_urgency, may_continue
 from helios_desktop.core.cluster.headline import tunnel_doubt
 from helios_desktop.core.cluster.health.lateness import lateness_doubt, news_since_ns
@@ -141,7 +141,7 @@ def _lost_observers(
         doubt = tunnel_doubt(missing) or lateness_doubt(state)
         text = f"No data from any {missing[0].server}: the state of the cluster is unknown. {doubt}"
         # A power loss of all members looks just like this.
-        yield Condition("observer_lost", "", text.rstrip(), Severity.CRITICAL, last_ns)
+        yield _observer_lost("", text.rstrip(), Severity.CRITICAL, last_ns)
         return
     for observer in missing:
         if observer.node in nodes:
@@ -153,7 +153,11 @@ def _lost_observers(
             if observer.connection.phase not in RECEIVING
             else observer.freshness.last_status_ns
         )
-        yield Condition("observer_lost", observer.name, text, Severity.WARNING, since_ns)
+        yield _observer_lost(observer.name, text, Severity.WARNING, since_ns)
+
+
+def _observer_lost(name: str, text: str, severity: Severity, since_ns: int | None) -> Condition:
+    return Condition("observer_lost", name, text, severity, since_ns, named=frozenset({Trouble(f"silent {name}", 1)}))
 
 
 MAX_RESOLVED: Final = 200
@@ -178,6 +182,7 @@ class Alerts(Struct, frozen=True, gc=False):
     pending:     since when a condition counts as seen, while it has not lasted long enough
     cleared:     when the condition of an active alert disappeared
     last_number: the number of the latest alert, 0 before the first
+    present:     the names of the troubles that were found, even if they have not lasted yet
     """
 
     checked_ns: int = 0
@@ -186,6 +191,7 @@ class Alerts(Struct, frozen=True, gc=False):
     pending: Mapping[AlertKey, int] = MappingProxyType({})
     cleared: Mapping[AlertKey, int] = MappingProxyType({})
     last_number: int = 0
+    present: frozenset[str] = frozenset()
 
 
 def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[Alerts, tuple[Alert, ...]]:
@@ -234,7 +240,8 @@ def check_alerts(alerts: Alerts, found: ConditionReport, now_ns: int) -> tuple[A
             resolved.remove(before)
         active[key] = _new_alert(number, condition, seen_ns, now_ns, before)
         changed.append(active[key])
-    return Alerts(now_ns, active, tuple(resolved[-MAX_RESOLVED:]), pending, cleared, number), tuple(changed)
+    present = frozenset(trouble.name for condition in found.conditions for trouble in condition.named)
+    return Alerts(now_ns, active, tuple(resolved[-MAX_RESOLVED:]), pending, cleared, number, present), tuple(changed)
 
 
 def _earlier_alert(resolved: list[Alert], key: AlertKey, since_ns: int) -> Alert | None:

@@ -4,12 +4,13 @@ Like Alertmanager's notification log, it only moves forward. So the logs of seve
 """
 
 from collections.abc import Collection, Iterable, Mapping
+from itertools import count
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.alerts.alert import Alert, AlertKey
+from helios_desktop.core.alerts.alert import Alert, AlertKey, Trouble
 from helios_desktop.core.alerts.channels import AlertChannel, Notification
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
@@ -38,6 +39,7 @@ class SentAlert(Struct, frozen=True):
     delivered:        the channels that were set while it was active, with the stage that each has received
     votes:            rises to an odd number if a recorder proposes the end, and to an even number if one objects
     end_number:       the order of the ends in the log, which the clocks of several recorders cannot give
+    over:             the troubles of `active` that a recorder has seen to be over
     """
 
     kind: AlertKind
@@ -47,6 +49,7 @@ class SentAlert(Struct, frozen=True):
     delivered: Mapping[AlertChannel, Stage] = {}
     votes: _Count = 0
     end_number: _Count = 0
+    over: frozenset[str] = frozenset()
 
     @property
     def key(self) -> AlertKey:
@@ -57,6 +60,20 @@ class SentAlert(Struct, frozen=True):
     def objections(self) -> int:
         """How often a recorder has objected to a proposed end."""
         return self.votes // 2
+
+    def announcement(self, trouble: Trouble, taken: Collection[str] = ()) -> str:
+        """Return the name in the log for trouble that a recorder has just found, such as `outage 2`.
+
+        The log does the counting, because a recorder may not have seen the earlier outages. It is the latest name,
+        unless that is over, or the recorder has `taken` it for an earlier occurrence. Then it is the next one.
+        """
+        if not trouble.occurrence:
+            return trouble.name
+        names = (f"{trouble.name} {number}" for number in count(1))
+        latest = next(names)
+        while (following := next(names)) in self.active.troubles:
+            latest = following
+        return following if latest in self.active.troubles and (latest in self.over or latest in taken) else latest
 
     def due(self, channel: AlertChannel) -> Notification | None:
         """Return what the channel must get next. An alert that is over by now is still sent before its end."""
@@ -89,30 +106,28 @@ def opened(log: NotificationLog, alert: Alert, cluster: str, environment: str) -
         times += 1
         alert_id = f"{first_id}-{times}"
     notification = Notification(cluster, environment, alert_id, alert.severity, alert.text, alert.since_ns)
-    return SentAlert(
-        alert.kind, alert.subject, replace(notification, nodes=frozenset(alert.nodes), troubles=alert.troubles)
-    )
+    entry = SentAlert(alert.kind, alert.subject, notification)
+    troubles = frozenset(map(entry.announcement, alert.troubles))
+    return replace(entry, active=replace(notification, nodes=frozenset(alert.nodes), troubles=troubles))
 
 
-def continued(entry: SentAlert, alert: Alert, now_ns: int) -> SentAlert:
-    """Return the entry of an alert that is active.
+def continued(entry: SentAlert, alert: Alert, now_ns: int, troubles: frozenset[str] = frozenset()) -> SentAlert:
+    """Return the entry of an alert that is active. `troubles` has the `announcement` of each of its troubles.
 
     It is due again with a higher severity, a reminder, or trouble that it has not announced yet.
     """
     active, nodes = entry.active, entry.active.nodes.union(alert.nodes)
-    if alert.kind == "incident":
-        repeat = active.repeat + (not alert.troubles <= active.troubles)
-    else:
-        repeat = (now_ns - active.since_ns) // REPEAT_NS
+    reminders = 0 if alert.kind == "incident" else (now_ns - active.since_ns) // REPEAT_NS
+    repeat = max(active.repeat + (not troubles <= active.troubles), reminders)
     if alert.severity > active.severity or repeat > active.repeat:
         severity = max(alert.severity, active.severity)
         active = replace(
             active,
             text=alert.text,
             severity=severity,
-            repeat=max(repeat, active.repeat),
+            repeat=repeat,
             nodes=nodes,
-            troubles=active.troubles | alert.troubles,
+            troubles=active.troubles | troubles,
         )
     return replace(entry, active=active)
 
@@ -173,6 +188,7 @@ def _merged(alert: SentAlert, other: SentAlert) -> SentAlert:
         resolved=max(filter(None, (alert.resolved, other.resolved)), key=order, default=None),
         votes=max(alert.votes, other.votes),
         end_number=max(alert.end_number, other.end_number),
+        over=alert.over | other.over,
         delivered={
             channel: max(alert.delivered.get(channel, _NOTHING), other.delivered.get(channel, _NOTHING))
             for channel in {*alert.delivered, *other.delivered}

@@ -6,6 +6,7 @@ unresolved entry with its key, and waits are counted in checks.
 - The lease holder enters at once what it sees begin, worsen or end. A standby enters what is still missing later.
 - Any other end is proposed first. A recorder that still sees the trouble objects.
 - If trouble outlasts the end that another recorder saw, it becomes a new alert.
+- Within an alert, each recorder marks the troubles that it sees to be over. Whoever finds one again has news.
 """
 
 import socket
@@ -17,7 +18,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from helios_desktop.core.alerts import notification_log
-from helios_desktop.core.alerts.alert import Alert, AlertKey
+from helios_desktop.core.alerts.alert import Alert, AlertKey, Trouble
 from helios_desktop.core.alerts.channels import AlertChannel
 from helios_desktop.core.alerts.conditions import Alerts, is_reporting, seems_over
 from helios_desktop.core.alerts.notification_log import NotificationLog, SentAlert
@@ -25,6 +26,7 @@ from helios_desktop.core.cluster.rules.rule import HEALTH
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.settings import AlertKind
 from helios_desktop.core.model.event_types import Severity
+from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
 
 OWN_KINDS: Final[frozenset[AlertKind]] = frozenset({"not_recording"})
@@ -35,6 +37,8 @@ LAG_CHECKS: Final = 20
 """By how many checks two recorders can differ about the same change."""
 EXCHANGE_CHECKS: Final = 10
 """How long a change of the log can take to reach the other recorders, and their reaction to come back."""
+_OVER_CHECKS: Final = 3
+"""For how many checks a trouble must be absent to be over. A shorter pause does not end it for one recorder either."""
 
 
 @dataclass(frozen=True)
@@ -63,9 +67,9 @@ class AlertCheck:
         return alert.kind != "incident" or any(map(is_reporting, self.state.observers.values()))
 
     def is_current(self, alert: Alert) -> bool:
-        """Return whether the trouble of an active alert is observed now, and not only waiting for its end."""
+        """Return whether the trouble of an active alert goes on, and is not only waiting for its end."""
         back = (("incident", incident.subject) for incident in self.state.open_incidents if incident.back_ns)
-        return self.can_see(alert) and alert.key not in {*self.alerts.cleared, *back}
+        return alert.key not in {*self.alerts.cleared, *back}
 
     def end_of(self, number: int | None) -> Alert | None:
         """Return the alert with this number if it is resolved."""
@@ -90,8 +94,11 @@ class Reconciler:
         """The number of the alert that last matched each unresolved entry."""
         self._entered: dict[AlertKey, Alert] = {}
         """The active alerts, as they were when they last matched an entry."""
+        self._announcements: dict[str, dict[tuple[int, Trouble], str]] = {}
+        """For each unresolved entry, its names for the troubles of this run, by the number of their alert."""
         self._waiting: dict[int, Alert] = {}
         """By number, the alerts that are left to the lease holder for now. They can be over."""
+        self._checks_with_data = 0
         self._counts, self._previous_counts = Counter[Hashable](), Counter[Hashable]()
 
     def reconcile(self, log: NotificationLog, check: AlertCheck) -> NotificationLog:
@@ -103,7 +110,10 @@ class Reconciler:
             log[entry.active.id] = notification_log.with_channels(entry, check.channels)
             self._numbers[entry.active.id] = alert.number
         unresolved = {key: entry for key, entry in log.items() if entry.resolved is None}
-        for key, entry in unresolved.items():
+        self._announcements = {key: self._announcements.get(key, {}) for key in unresolved}
+        self._checks_with_data += check.state.health.level is not Health.UNKNOWN
+        for key in unresolved:
+            entry = replace(log[key], over=log[key].over.union(self._over(log[key], check)))
             if (active := check.alerts.active.get(entry.key)) is not None:
                 self._numbers[key], self._entered[entry.key] = active.number, active
                 log[key] = self._continued(entry, active, check)
@@ -141,13 +151,30 @@ class Reconciler:
         entered = self._entered.get(alert.key)
         if entered is None or (entered.severity, entered.troubles) != (alert.severity, alert.troubles):
             return True
-        return check.is_current(alert) and self._count("outlasting", alert.number) > LAG_CHECKS
+        is_seen = check.can_see(alert) and check.is_current(alert)
+        return is_seen and self._count("outlasting", alert.number) > LAG_CHECKS
+
+    def _over(self, entry: SentAlert, check: AlertCheck) -> Iterator[str]:
+        """Yield the announced troubles that are over."""
+        key, is_working = entry.active.id, check.state.health.level not in {Health.UNKNOWN, Health.CRITICAL}
+        for name in entry.active.troubles - entry.over:
+            # What another recorder has just announced may not have been found here yet, unless this one came later.
+            is_old = self._count("announced", key, name) >= min(self._checks_with_data, LAG_CHECKS)
+            is_absent = is_working and check.alerts.present.isdisjoint((name, name.rpartition(" ")[0]))
+            has_ended = is_absent and self._count("absent", key, name) >= _OVER_CHECKS
+            if has_ended and (is_old or name in self._announcements[key].values()):
+                yield name
 
     def _continued(self, entry: SentAlert, alert: Alert, check: AlertCheck) -> SentAlert:
         entry = notification_log.with_channels(entry, check.channels)
         if check.can_see(alert):
             entry = notification_log.with_vote(entry, is_over=False)
-        updated = notification_log.continued(entry, check.worded(alert), check.alerts.checked_ns)
+        names = self._announcements[entry.active.id]
+        taken = set(names.values())
+        troubles = frozenset(
+            names.setdefault((alert.number, trouble), entry.announcement(trouble, taken)) for trouble in alert.troubles
+        )
+        updated = notification_log.continued(entry, check.worded(alert), check.alerts.checked_ns, troubles)
         if check.decides(alert.kind) and alert.key not in check.alerts.cleared:
             return updated
         is_missing = updated != entry and check.is_current(alert)

@@ -3,6 +3,7 @@
 from collections.abc import Collection, Sequence
 from typing import Final, NamedTuple
 
+from helios_desktop.core.alerts.alert import Trouble
 from helios_desktop.core.cluster.incidents.faults import FOR_S, covered_ns, runs
 from helios_desktop.core.cluster.rules.catalog import RULES
 from helios_desktop.core.cluster.rules.rule import HEALTH, Scope
@@ -24,13 +25,13 @@ class Urgency(NamedTuple):
     """The trouble of an incident that was found at the last tick.
 
     severity: the highest that has lasted; NOTICE if nothing has
-    due:      names for the troubles that have lasted. They stay the same if a cause becomes clearer
+    due:      the troubles that have lasted
     named:    these, and the others that a notification would mention now. They then need none of their own
     """
 
     severity: Severity
-    due: frozenset[str]
-    named: frozenset[str]
+    due: frozenset[Trouble]
+    named: frozenset[Trouble]
 
 
 def find_urgency(incident: Incident, now_ns: int) -> Urgency:
@@ -39,18 +40,18 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
     slow_for_s = _FAILING_FOR_S if incident.has_failed_writes and len(troubles) == 1 else SLOW_FOR_S
     troubles = {name: spans for name, spans in troubles.items() if _is_current(spans, now_ns)}
     severity, due, named = _slowness(troubles.pop(_SLOW, []), slow_for_s, now_ns)
-    for trouble, spans in troubles.items():
-        if trouble == _NETWORK:  # links fail and recover all the time if packets are lost
-            name, has_lasted = trouble, _has_lasted(spans)
+    for name, spans in troubles.items():
+        if name == _NETWORK:  # links fail and recover all the time if packets are lost
+            trouble, has_lasted = Trouble(name), _has_lasted(spans)
         else:
             *earlier, last = runs(spans)
             times = min(1 + sum(map(_has_lasted, earlier)), _MAX_REPEATS)
             has_lasted = _has_lasted(spans if times == 1 else last)
             # An earlier blip may have been mentioned beside other trouble, which must not mute this loss.
-            name = f"{trouble} {times} again" if earlier else f"{trouble} {times}"
+            trouble = Trouble(name, times + bool(earlier))
         if has_lasted:
-            severity, due = max(severity, _severity(spans)), due | {name}
-        named |= {name}
+            severity, due = max(severity, _severity(spans)), due | {trouble}
+        named |= {trouble}
     return Urgency(severity, due, named)
 
 
@@ -67,7 +68,7 @@ def _slowness(spans: Sequence[Span], for_s: int, now_ns: int) -> Urgency:
     nodes = {span.node for span in spans if span.node and span.last_ns >= now_ns}
     members = {f"{_SLOW} {node}": [span for span in spans if span.node == node] for node in nodes}
     due = (name for name, own in members.items() if _is_slow_for(own, SLOW_FOR_S, now_ns))
-    return Urgency(_severity(spans), frozenset({_SLOW, *due}), frozenset({_SLOW, *members}))
+    return Urgency(_severity(spans), frozenset(map(Trouble, (_SLOW, *due))), frozenset(map(Trouble, (_SLOW, *members))))
 
 
 def _troubles(incident: Incident) -> dict[str, list[Span]]:

@@ -125,6 +125,13 @@ async def test_names_from_the_cluster_cannot_mention_or_link_in_a_chat(chat: Cha
     assert chat.paths == [f"/hooks/{KEY}?token={KEY}"]
 
 
+@pytest.mark.parametrize("link", ["https://evil.example", "WWW.evil.example"])
+def test_text_for_a_command_has_no_link(link: str) -> None:
+    text = str(notification_record(replace(LOST, text=f"See {link}.", cluster=link))["text"])
+    assert link not in text
+    assert text.replace("\u200b", "").count(link) == 2
+
+
 async def test_redirect_is_not_followed(chat: Chat) -> None:
     chat.responses.append(web.Response(status=307, headers={"Location": "/other"}))
     result = await result_of_test(AlertSettings(webhook=chat.url))

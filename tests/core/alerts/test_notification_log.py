@@ -31,7 +31,7 @@ BLIND = Alert(1, "observer_lost", "", "No data.", Severity.WARNING, 0, 0)
 def logs(draw: st.DrawFn) -> NotificationLog:
     """Return the log of a gateway after some steps of the same alert."""
     entry = opened({}, BLIND, "prod", "")
-    for step in draw(st.lists(st.sampled_from(["continue", "deliver", "vote", "end"]), max_size=6)):
+    for step in draw(st.lists(st.sampled_from(["continue", "deliver", "vote", "over", "end"]), max_size=6)):
         channel, at_ns = draw(st.sampled_from(AlertChannel)), draw(st.integers(0, 2)) * REPEAT_NS
         if step == "deliver" and (due := entry.due(channel)) is not None:
             entry = with_delivery(entry, channel, due)
@@ -41,6 +41,8 @@ def logs(draw: st.DrawFn) -> NotificationLog:
             )
         elif step == "vote":
             entry = with_vote(entry, is_over=draw(st.booleans()))
+        elif step == "over":
+            entry = replace(entry, over=entry.over | {draw(st.sampled_from("ab"))})
         elif step == "end" and entry.resolved is None:
             entry = ended(entry, "Over.", at_ns, is_end_seen=draw(st.booleans()))
     return {entry.active.id: entry}
@@ -57,7 +59,7 @@ def test_alert_is_sent_again_when_it_names_trouble_for_the_first_time() -> None:
     vague = replace(BLIND, kind="incident", text="No leader.")
     entry, texts = with_channels(opened({}, vague, "prod", ""), [WEBHOOK]), []
     for nodes in ((), (), ("n1",), ("n1", "n3"), ("n3",), ("n1", "n3")):
-        entry = continued(entry, replace(vague, text=" ".join(nodes), troubles=frozenset(nodes)), 0)
+        entry = continued(entry, replace(vague, text=" ".join(nodes)), 0, frozenset(nodes))
         if (due := entry.due(WEBHOOK)) is not None:
             entry = with_delivery(entry, WEBHOOK, due)
             texts.append((due.repeat, due.text))

@@ -8,9 +8,10 @@ from functools import cache
 from types import SimpleNamespace
 from typing import NamedTuple, cast
 
+import msgspec
 import pytest
 
-from helios_desktop.core.alerts.alert import Condition
+from helios_desktop.core.alerts.alert import Condition, Trouble
 from helios_desktop.core.alerts.channels import AlertChannel, Notification
 from helios_desktop.core.alerts.conditions import Alerts, ConditionReport, check_alerts, find_conditions
 from helios_desktop.core.alerts.notification_log import NotificationLog, with_delivery
@@ -44,9 +45,9 @@ def healthy() -> Monitor:
     return cluster.monitor
 
 
-def view(*troubles: str, text: str = "Trouble.") -> View:
+def view(*troubles: str, text: str = "Trouble.", occurrence: int = 1) -> View:
     """Return an incident with these troubles, or calm. The state is healthy, so it protects no alert from its end."""
-    names = frozenset(troubles)
+    names = frozenset(Trouble(name, occurrence) for name in troubles)
     condition = Condition("incident", "health", text, Severity.WARNING, due=names, named=names)
     return View(healthy().state, ConditionReport((condition,) if troubles else ()))
 
@@ -75,6 +76,11 @@ class Watchers:
         log = self._notifiers[number].shared_log
         self._notifiers[number], self._alerts[number] = self._notifier(number), Alerts()
         self._notifiers[number].merge(log)
+
+    def load(self, log: NotificationLog) -> None:
+        """Give all recorders a stored log."""
+        for notifier in self._notifiers:
+            notifier.merge(log)
 
     def run(self, seconds: int, *views: View | None) -> list[str]:
         """Let each recorder check its view, unless that is None. Return the statuses of all that was sent so far."""
@@ -111,6 +117,8 @@ def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderl
         seeing = rng.sample(range(count), count if is_orderly else rng.randint(1, count))
         periods = {number: range(rng.randrange(12), end + rng.randrange(12)) for number in seeing}
         changes, restart = (rng.randrange(40), end + rng.randrange(20)), rng.randrange(end + 20)
+        # A recorder that starts, and does not find the trouble at first, must assume that it has come back.
+        is_once = is_orderly and restart >= max(period.start for period in periods.values())
         for second in range(end + 70):
             if second == restart:
                 watchers.restart(rng.randrange(count))
@@ -123,7 +131,7 @@ def test_random_disagreements_lease_changes_and_restarts(seed: int, *, is_orderl
             assert second != end or set(statuses) == {"active"}
         ids = {sent.id for sent in watchers.sent}
         assert ids == {sent.id for sent in watchers.sent if sent.until_ns}
-        assert statuses == ONCE if is_orderly else statuses.count("active") <= 2
+        assert statuses == ONCE if is_once else statuses.count("active") <= 2
         watchers.sent.clear()
 
 
@@ -184,6 +192,92 @@ def test_blind_recorder_neither_keeps_an_incident_open_nor_repeats_it() -> None:
     watchers.holder = 1
     watchers.run(200, blind("a"), view())
     assert [bool(sent.until_ns) for sent in watchers.sent if "incident" in sent.id] == [False, True]
+
+
+def recovering() -> View:
+    """Return an incident whose trouble is over, in the 30 s before it closes."""
+    return View(healthy().state, ConditionReport((Condition("incident", "health", "Over.", Severity.NOTICE),)))
+
+
+def updates(watchers: Watchers) -> list[int]:
+    return [sent.repeat for sent in watchers.sent if "incident" in sent.id and not sent.until_ns]
+
+
+NO_DATA = View(ClusterState(), ConditionReport(unknown=frozenset({"incident"})))
+
+
+@pytest.mark.parametrize("skew_s", [0, 2, -2, -18_000])
+@pytest.mark.parametrize("calm_s", [4, 12])
+@pytest.mark.parametrize("has_predecessor", [True, False])
+@pytest.mark.parametrize("joined", [NO_DATA, view("outage"), None], ids=["blind", "seeing", "afterwards"])
+def test_next_outage_is_sent_at_once_by_a_recorder_that_joined(
+    joined: View | None, calm_s: int, skew_s: int, *, has_predecessor: bool
+) -> None:
+    watchers = Watchers((0, skew_s))
+    watchers.run(5, view("outage"), None)
+    watchers.holder = 1
+    watchers.run(5, view("outage") if has_predecessor else None, joined)
+    has_seen = joined == view("outage")
+    watchers.run(calm_s, recovering() if has_predecessor else None, recovering() if has_seen else view())
+    again = view("outage", occurrence=3) if has_predecessor else None, view("outage", occurrence=3 if has_seen else 1)
+    watchers.run(1, *again)
+    assert updates(watchers) == [0, 1]
+    watchers.run(5, *again)
+    watchers.holder = 0 if has_predecessor else 1
+    watchers.run(100, *again)
+    assert updates(watchers) == [0, 1]
+
+
+def test_member_that_fails_again_beside_one_that_stays_lost_is_sent_by_a_recorder_that_joined() -> None:
+    watchers = Watchers()
+    watchers.run(30, view("lost n1", "lost n2"), None)
+    watchers.holder = 1
+    watchers.run(10, None, view("lost n1"))
+    assert updates(watchers) == [0]
+    watchers.run(1, None, view("lost n1", "lost n2"))
+    assert updates(watchers) == [0, 1]
+
+
+def test_outage_that_begins_during_a_restart_is_sent_if_the_end_of_the_last_one_was_seen() -> None:
+    watchers = Watchers((0,))
+    watchers.run(5, view("outage"))
+    watchers.run(5, recovering())
+    for _restart in range(2):
+        watchers.restart(0)
+        watchers.run(2, NO_DATA)
+        watchers.run(40, view("outage"))
+        assert updates(watchers) == [0, 1]
+
+
+def test_standby_sends_the_next_outage_if_the_lease_holder_is_cut_off() -> None:
+    watchers = Watchers()
+    watchers.run(30, view("outage"), view("outage"))
+    watchers.run(10, NO_DATA, recovering())
+    watchers.run(STANDBY_CHECKS + 5, NO_DATA, View(ClusterState(), view("outage", occurrence=3).found))
+    assert updates(watchers) == [0, 1]
+
+
+def test_next_loss_of_all_data_is_sent_by_a_recorder_that_has_restarted_in_between() -> None:
+    cluster = ClusterWithMonitor(AlertSettings())
+    cluster.wait(60)
+    silence, watchers = View(cluster.state, find_conditions(cluster.state)), Watchers((0,))
+    assert watchers.run(20, silence) == ["active"]
+    watchers.restart(0)
+    watchers.run(5, view())
+    assert watchers.run(60, silence) == ["active", "active"]
+
+
+def test_log_of_version_0_3_0_is_continued() -> None:
+    stored = """{"incident": {"kind": "incident", "subject": "health", "votes": 0, "end_number": 0, "resolved": null,
+        "delivered": {"webhook": [false, %d, 1]},
+        "active": {"cluster": "Test", "environment": "", "id": "incident", "severity": %d, "text": "Down.", "repeat": 1,
+                   "since_ns": 1, "nodes": [], "troubles": ["outage 1", "outage 2 again"]}}}"""
+    watchers = Watchers((0,))
+    watchers.load(msgspec.json.decode(stored % (Severity.WARNING, Severity.WARNING), type=NotificationLog))
+    assert watchers.run(30, view("outage")) == []
+    watchers.run(5, recovering())
+    watchers.run(1, view("outage", occurrence=3))
+    assert updates(watchers) == [2]
 
 
 def views_of(observations: Sequence[Observation]) -> Iterator[View]:

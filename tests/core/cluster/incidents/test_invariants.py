@@ -181,8 +181,10 @@ def test_at_least_is_true_of_the_shorter_fault() -> None:
 def test_hiccup_does_not_keep_the_alert_of_an_earlier_run_open() -> None:
     (loss,), (slowness,), restarted = Findings().hold(5, "stopped a"), Findings().hold(90, "slow_disk a"), Findings()
     restarted.hold(3, "slow_disk b")
-    assert seems_over(loss.key, loss.nodes, restarted.state, loss.troubles)
-    assert not seems_over(slowness.key, slowness.nodes, restarted.state, slowness.troubles)
+    assert seems_over(loss.key, loss.nodes, restarted.state, [name for name, _occurrence in loss.troubles])
+    assert not seems_over(
+        slowness.key, slowness.nodes, restarted.state, [name for name, _occurrence in slowness.troubles]
+    )
 
 
 def test_incident_that_opens_at_the_check_which_ends_the_last_one_gets_its_own_alert() -> None:
