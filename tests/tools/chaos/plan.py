@@ -1,7 +1,7 @@
 """Which faults are made, and when. It depends only on the seed and the number of the set-up."""
 
 import random
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import Final
 
@@ -11,9 +11,13 @@ CLUSTER_FAULTS: Final = (
     *("kill a follower", "freeze a follower", "kill the leader", "freeze the leader"),
     *("kill both followers", "freeze the leader and a follower"),
 )
+TOTAL_FAULT: Final = "kill all members"
+"""A gateway that joins meanwhile does not even learn who the members are."""
 _GATEWAY_FAULTS: Final = ("gateway killed", "gateway stopped", "gateway frozen", "gateway restarted")
 _NATS_FAULTS: Final = ("nats killed", "nats frozen", "nats wiped", "nats down at a start")
-MEMBERSHIP_CHANGES: Final = ("gateway added", "gateway replaced")
+JOIN: Final = "gateway pair joins"
+"""Two join while the clusters are broken, some of them wholly. Soon after its repair, each fault is made again."""
+MEMBERSHIP_CHANGES: Final = ("gateway added", "gateway replaced", JOIN)
 """A new gateway joins and later leaves for good; or one leaves for good, and later a new gateway joins."""
 RECORDER_FAULTS: Final = (
     *(*WEBHOOK_FAULTS, *_GATEWAY_FAULTS, *MEMBERSHIP_CHANGES, *_NATS_FAULTS),
@@ -56,12 +60,16 @@ class RecorderFault:
 
 @dataclass(frozen=True)
 class ClusterPlan:
-    """The fault of one cluster, its delay after the calm, and that of its repair after all faults were noticed."""
+    """The fault of one cluster, its delay after the calm, and that of its repair after all faults were noticed.
+
+    relapse_s: how long after the repair the same members fail again; None if they do not
+    """
 
     kind: str
     follower: int
     begin_s: float
     repair_s: float
+    relapse_s: float | None = None
 
 
 @dataclass(frozen=True)
@@ -88,11 +96,17 @@ def plan_waves(seed: int, turns: range, gateways: int, clusters: int, only: str 
             ClusterPlan(rng.choice(CLUSTER_FAULTS), rng.randrange(2), rng.uniform(0, 6), rng.uniform(0, 8))
             for _cluster in range(clusters)
         )
+        if JOIN in chosen:  # within the 30 s after which an incident closes, so that it is the same alert
+            plans = tuple(
+                replace(plan, kind=rng.choice((plan.kind, TOTAL_FAULT)), relapse_s=rng.uniform(8, 20)) for plan in plans
+            )
         waves.append(Wave(plans, tuple(_timed(kind, gateways, rng) for kind in chosen)))
     return waves
 
 
 def _parts(kind: str) -> set[str]:
+    if kind == JOIN:  # with a broken webhook, the first alert could pass for the second
+        return {"gateway", "disk", "nats", "webhook"}
     if kind in MEMBERSHIP_CHANGES:
         # Nobody can end the alerts that a gateway takes with it: those about its disk, and those sent without NATS.
         return {"gateway", "disk", "nats"}
@@ -112,6 +126,8 @@ def _timed(kind: str, gateways: int, rng: random.Random) -> RecorderFault:
     end = max(begin, rng.choice((Moment.NOTICED, Moment.REPAIRED, Moment.REPAIRED)))
     if kind in _GATEWAY_FAULTS and target == "all" and begin < Moment.NOTICED:
         end = begin  # somebody must be there to notice
+    if kind == JOIN:
+        begin, end = Moment.NOTICED, Moment.REPAIRED
     if kind == "gateway restarted":
         return RecorderFault(kind, target, begin, rng.uniform(0, 5), begin, 0)
     return RecorderFault(kind, target, begin, rng.uniform(0, 5), end, rng.uniform(2, 15))

@@ -21,13 +21,22 @@ _REACTION_S: Final = 3.0
 
 @dataclass
 class ClusterFault:
-    """What was done to a cluster. Times are monotonic seconds; `repaired_s` is when the repair began."""
+    """What was done to a cluster. Times are monotonic seconds; `repaired_s` is when the repair began.
+
+    relapse: the same fault again, soon after the repair
+    """
 
     cluster: str
     kind: str
     members: Sequence[str]
     began_s: float
     repaired_s: float = float("inf")
+    relapse: "ClusterFault | None" = None
+
+    def is_announced(self, arrivals: Sequence["Arrival"]) -> bool:
+        """Return whether an alert about it has arrived that is no duplicate of an earlier one."""
+        earlier = {arrival.stage for arrival in arrivals if arrival.at_s <= self.began_s}
+        return any(arrival.announces(self) and arrival.stage not in earlier for arrival in arrivals)
 
 
 @dataclass(frozen=True)
@@ -89,6 +98,8 @@ def judge(fault: ClusterFault, arrivals: Sequence[Arrival]) -> Verdict:
     alerts = [arrival for arrival in delivered if arrival.announces(fault)]
     own = {arrival.id for arrival in alerts}
     errors = [] if alerts else [f"no alert names {' or '.join(fault.members)}"]
+    if fault.relapse is not None and not fault.relapse.is_announced(delivered):
+        errors.append("the second fault was not announced")
     stages: set[tuple[str, str, str, int]] = set()
     ends: dict[str, float] = {}
     late_duplicates = 0

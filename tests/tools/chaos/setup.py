@@ -12,7 +12,7 @@ import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -22,7 +22,7 @@ from helios_desktop.core.journal.errors import DamagedError, SchemaError
 from tests.e2e.etcd.cluster import Cluster, free_port
 from tests.e2e.nats.gateways import NatsServer, ServerProcess, create_accounts
 from tests.e2e.nats.shares import division_errors, open_metrics, read_share
-from tests.tools.chaos.plan import ClusterPlan, Moment, RecorderFault, Wave
+from tests.tools.chaos.plan import JOIN, TOTAL_FAULT, ClusterPlan, Moment, RecorderFault, Wave
 from tests.tools.chaos.receiver import WEBHOOK_FAULTS, ClusterFault, Receiver, Verdict, failing_periods, judge
 from tests.tools.chaos.unwatched import CLOCK_ERROR_HOURS, MAX_UNWATCHED_S, Period, longest_unwatched_s, response_times
 
@@ -30,8 +30,12 @@ OBSERVED_S: Final = 30.0
 """A fault deserves an alert if it has lasted this long since a gateway, NATS or a clock was last touched."""
 PATIENCE_S: Final = 210.0
 """How long to wait for anything. An end can take 90 s, its retry 45 s, and the next heartbeat another 60 s."""
+_TAKE_OVER_S: Final = 25.0
+"""By then, a gateway that has joined has its leases, and its predecessors have let go."""
 _NO_RESPONSE: Final = "no response"
 _QUIET_S: Final = 6.0
+_SILENT_S: Final = 2 * OBSERVED_S
+"""How long a second fault lasts if it is not announced."""
 _ETCD_OPTIONS: Final = ("--heartbeat-interval=200", "--election-timeout=2000", "--unsafe-no-fsync")
 """Many clusters share few cores and one disk."""
 
@@ -171,6 +175,7 @@ class ChaosSetup:
         self._excused: list[Period] = []
         """When no journal can have responses."""
         self._touched_s = 0.0
+        self._have_joined = asyncio.Event()
         self._timeline: list[tuple[float, str]] = []
 
     async def run(self) -> list[RoundResult]:
@@ -245,6 +250,9 @@ class ChaosSetup:
             moments[Moment.BROKEN].set()
             await self._wait_until_noticed(faults)
             moments[Moment.NOTICED].set()
+            if any(disturbance.kind == JOIN for disturbance in wave.recorder):
+                await self._have_joined.wait()
+                self._have_joined.clear()
             await asyncio.gather(*map(self._repair, faults, wave.clusters))
             moments[Moment.REPAIRED].set()
         # A heartbeat takes a minute, so only the last wave waits for it.
@@ -255,13 +263,16 @@ class ChaosSetup:
         cluster = self._clusters[name]
         leader = await asyncio.wait_for(cluster.wait_for_leader(), PATIENCE_S)
         followers = [member for member in cluster.members.values() if member is not leader]
-        victims = [leader] if "leader" in plan.kind else []
+        victims = [leader] if "leader" in plan.kind else [leader, *followers] if plan.kind == TOTAL_FAULT else []
         if "follower" in plan.kind:
             victims += followers if "both" in plan.kind else [followers[plan.follower]]
-        fault = ClusterFault(name, plan.kind, [member.name for member in victims], time.monotonic())
-        self._note(f"{name}: {plan.kind}: {', '.join(fault.members)}")
-        for member in victims:
-            (member.kill if plan.kind.startswith("kill") else member.freeze)()
+        return self._hit(name, plan.kind, [member.name for member in victims])
+
+    def _hit(self, name: str, kind: str, members: Sequence[str]) -> ClusterFault:
+        fault = ClusterFault(name, kind, members, time.monotonic())
+        self._note(f"{name}: {kind}: {', '.join(members)}")
+        for member in map(self._clusters[name].members.__getitem__, members):
+            (member.kill if kind.startswith("kill") else member.freeze)()
         return fault
 
     async def _wait_until_noticed(self, faults: Sequence[ClusterFault]) -> None:
@@ -284,6 +295,15 @@ class ChaosSetup:
         fault.repaired_s = time.monotonic()
         self._note(f"{fault.cluster}: repair")
         await asyncio.wait_for(self._clusters[fault.cluster].repair(), PATIENCE_S)
+        if plan.relapse_s is not None:
+            await asyncio.sleep(plan.relapse_s)
+            fault.relapse = relapse = self._hit(fault.cluster, fault.kind, fault.members)
+
+            async def is_announced() -> bool:
+                return relapse.is_announced(self._receiver.arrivals) or time.monotonic() > relapse.began_s + _SILENT_S
+
+            await _within_patience(is_announced)
+            await self._repair(relapse, replace(plan, relapse_s=None))
 
     async def _settle(self, faults: Sequence[ClusterFault] = (), *, needs_heartbeats: bool = False) -> list[str]:
         """Wait until all alerts have arrived and ended, and the gateways are ready and divided. Return why not."""
@@ -384,6 +404,15 @@ class ChaosSetup:
             await _wait_until_listening([added])
             yield
             await self._leave(added)
+        elif kind == JOIN:
+            joined = [self._join(), self._join()]  # so that some clusters keep no watcher that saw the fault begin
+            for gateway in joined:
+                await _wait_until_listening([gateway])
+            await asyncio.sleep(_TAKE_OVER_S)
+            self._have_joined.set()
+            yield
+            for gateway in joined:
+                await self._leave(gateway)
         elif kind == "gateway replaced":
             await self._leave(gateways[0])
             yield
@@ -413,7 +442,8 @@ class ChaosSetup:
             if any(sender == failing and from_s < at_s < to_s for failing, from_s, to_s in periods)
         )
         failing_s = sum(to_s - from_s for _sender, from_s, to_s in periods)
-        unwatched_s = longest_unwatched_s(responses_s, period, self._excused)
+        excused = [*self._excused, (fault.began_s, end_s)] if fault.kind == TOTAL_FAULT else self._excused
+        unwatched_s = longest_unwatched_s(responses_s, period, excused)
         if unwatched_s > MAX_UNWATCHED_S:
             verdict.errors.append(f"unwatched for {unwatched_s:.1f} s")
         return RoundResult(self._size, f"{fault.cluster}: {fault.kind}", wave.recorder, verdict, failing_s, unwatched_s)

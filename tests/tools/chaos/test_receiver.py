@@ -35,6 +35,12 @@ def test_errors(arrivals: list[Arrival], errors: list[str]) -> None:
     assert judge(FAULT, arrivals).errors == errors
 
 
+def test_second_fault_needs_a_notification_that_is_no_duplicate() -> None:
+    fault, again = replace(FAULT, relapse=replace(FAULT, began_s=35)), arrival(38, "active")
+    assert judge(fault, [ALERT, again, END]).errors == ["the second fault was not announced"]
+    assert judge(fault, [ALERT, replace(again, repeat=1), END]).errors == []
+
+
 def test_duplicates_are_counted_also_under_another_id() -> None:
     verdict = judge(FAULT, [ALERT, ALERT, replace(ALERT, id="other"), END])
     assert (verdict.duplicates, verdict.other_ids, verdict.errors) == (1, 1, ["no end: other"])
