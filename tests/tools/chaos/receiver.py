@@ -34,9 +34,10 @@ class ClusterFault:
     relapse: "ClusterFault | None" = None
 
     def is_announced(self, arrivals: Sequence["Arrival"]) -> bool:
-        """Return whether an alert about it has arrived that is no duplicate of an earlier one."""
+        """Return whether an alert about it has arrived before its repair, and is no duplicate of an earlier one."""
         earlier = {arrival.stage for arrival in arrivals if arrival.at_s <= self.began_s}
-        return any(arrival.announces(self) and arrival.stage not in earlier for arrival in arrivals)
+        timely = (arrival for arrival in arrivals if arrival.at_s < self.repaired_s)
+        return any(arrival.announces(self) and arrival.stage not in earlier for arrival in timely)
 
 
 @dataclass(frozen=True)

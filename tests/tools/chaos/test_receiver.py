@@ -36,9 +36,10 @@ def test_errors(arrivals: list[Arrival], errors: list[str]) -> None:
 
 
 def test_second_fault_needs_a_notification_that_is_no_duplicate() -> None:
-    fault, again = replace(FAULT, relapse=replace(FAULT, began_s=35)), arrival(38, "active")
+    fault, again = replace(FAULT, relapse=replace(FAULT, began_s=35, repaired_s=39)), arrival(38, "active")
     assert judge(fault, [ALERT, again, END]).errors == ["the second fault was not announced"]
     assert judge(fault, [ALERT, replace(again, repeat=1), END]).errors == []
+    assert judge(fault, [ALERT, replace(again, repeat=1, at_s=39.5), END]).errors
 
 
 def test_duplicates_are_counted_also_under_another_id() -> None:
