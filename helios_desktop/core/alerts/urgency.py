@@ -16,7 +16,7 @@ SLOW_FOR_S: Final = 60
 _FAILING_FOR_S: Final = 15
 """The same if writes fail, and no other trouble explains that. Our choice: twice etcd's request timeout of 7 s."""
 _MAX_REPEATS: Final = 2
-"""Within an incident, the same trouble is announced at most this often."""
+"""Within an incident, the same trouble is announced at most this often, unless it is critical."""
 _SLOW: Final = "slow"
 _NETWORK: Final = "network"
 
@@ -48,7 +48,8 @@ def find_urgency(incident: Incident, now_ns: int) -> Urgency:
             times = min(1 + sum(map(_has_lasted, earlier)), _MAX_REPEATS)
             has_lasted = _has_lasted(spans if times == 1 else last)
             # An earlier blip may have been mentioned beside other trouble, which must not mute this loss.
-            trouble = Trouble(name, times + bool(earlier))
+            is_critical = any(span.severity is Severity.CRITICAL for span in last)
+            trouble = Trouble(name, times + (len(earlier) if is_critical else bool(earlier)))
         if has_lasted:
             severity, due = max(severity, _severity(spans)), due | {trouble}
         named |= {trouble}

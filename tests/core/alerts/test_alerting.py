@@ -79,6 +79,16 @@ def test_incident_notifies_when_it_begins_and_when_it_is_resolved() -> None:
     assert [alert.until_ns is not None for alert in cluster.alerting.all] == [True]
 
 
+def test_each_outage_of_an_incident_notifies() -> None:
+    cluster = ClusterWithMonitor(AlertSettings())
+    for _outage in range(5):
+        cluster.notified.clear()
+        cluster.run(20, but=("node2", "node3"))
+        assert sum(alert.text.endswith("Writes are stopped.") for alert in cluster.notified) == 1
+        cluster.run(15)
+    assert len(cluster.alerting.all) == 1
+
+
 def test_unwanted_kind_neither_notifies_nor_is_listed() -> None:
     cluster = ClusterWithMonitor(AlertSettings(clusters={"prod": frozenset({"observer_lost"})}))
     cluster.run(20, but=("node3",))
