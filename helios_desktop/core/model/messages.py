@@ -372,6 +372,7 @@ class Snapshot(Struct, frozen=True, gc=False, omit_defaults=True):
         }
 
 
+DISTRIBUTIONS: Final = ("histogram", "summary")
 MEAN_OBSERVATIONS: Final = 100
 
 
@@ -395,7 +396,7 @@ class Metric(Struct, frozen=True, gc=False, omit_defaults=True):
     @property
     def is_distribution(self) -> bool:
         """Whether `value` is a number of observations, and not what the name says."""
-        return self.type in ("histogram", "summary")
+        return self.type in DISTRIBUTIONS
 
     def mean(self, before: "Metric | None") -> float | None:
         """Return the mean of the latest observations; None without a finite one.

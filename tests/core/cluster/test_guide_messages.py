@@ -132,6 +132,14 @@ def test_histogram_with_only_count_and_sum_has_the_mean_between_two_messages(is_
     assert not guide.state.not_understood_text
 
 
+@pytest.mark.parametrize("count", [3, None])
+def test_gauge_keeps_its_value_beside_a_count(count: int | None) -> None:
+    guide = Guide()
+    guide.frame(GATEWAY, "custom_metrics", {"load": {"type": "gauge", "value": 7.5, "count": count}})
+    guide.run(5)
+    assert [set(series.values) for key, series in guide.series.items() if key.kind == "gauge"] == [{7.5}]
+
+
 def gauge(code: str) -> dict[str, object]:
     return {"type": "gauge", "value": int(code), "labels": {"code": code}}
 
