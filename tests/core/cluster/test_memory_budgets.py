@@ -17,6 +17,7 @@ from helios_desktop.core.journal.writer_thread import WriteQueue
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.model.timestamps import NS, format_timestamp
+from helios_desktop.core.sources.helios.codec import split_frame
 from tests.qt.recordings import begin
 
 MIB = 1024 * 1024
@@ -111,3 +112,13 @@ async def test_export_has_the_events_that_memory_has_dropped(tmp_path: Path, mon
     assert monitor.log.dropped
     with source.open(EventFilter(types=frozenset({"error"}))) as reader:
         assert [LONG in event.observation.text for block in reader.events() for event in block] == [True] * 20
+
+
+def test_frame_of_many_short_lines_is_not_split_all_at_once() -> None:
+    frame = "{}\n" * 100_000
+    tracemalloc.start()
+    try:
+        assert next(iter(split_frame(frame))) == "{}"
+        assert tracemalloc.get_traced_memory()[1] < 4 * len(frame)
+    finally:
+        tracemalloc.stop()

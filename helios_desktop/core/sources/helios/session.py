@@ -4,7 +4,7 @@ import asyncio
 import contextlib
 import logging
 from collections import deque
-from collections.abc import MutableMapping
+from collections.abc import Iterator, MutableMapping
 from dataclasses import dataclass, field
 from functools import partial
 from pathlib import Path
@@ -92,7 +92,7 @@ class LiveSocket:
     renewal:     opens `successor` with a renewed token, and reads it; None unless that is under way
     is_ready:    set while `successor` is open and has delivered a message
     handover:    that of the last renewal, unless it failed
-    unread:      the further messages of each socket's last frame, the next one last
+    unread:      the further messages of each socket's last frame
     """
 
     epoch: int
@@ -105,7 +105,7 @@ class LiveSocket:
     successor: aiohttp.ClientWebSocketResponse | None = None
     is_ready: asyncio.Event = field(default_factory=asyncio.Event)
     handover: Handover | None = None
-    unread: MutableMapping[aiohttp.ClientWebSocketResponse, list[str]] = field(default_factory=WeakKeyDictionary)
+    unread: MutableMapping[aiohttp.ClientWebSocketResponse, Iterator[str]] = field(default_factory=WeakKeyDictionary)
     closing: asyncio.Lock = field(default_factory=asyncio.Lock)
 
     async def send(self, text: str) -> None:
@@ -126,15 +126,15 @@ class LiveSocket:
 
     async def receive(self, ws: aiohttp.ClientWebSocketResponse, gateway: GatewayClient) -> str | aiohttp.WSMessage:
         """Return the next message of `ws` or `successor`, without secrets; or else the frame that has ended it."""
-        if not self.unread.get(ws):
+        while (message := next(self.unread.get(ws, iter(())), None)) is None:
             frame = await ws.receive()
             if frame.type not in {aiohttp.WSMsgType.TEXT, aiohttp.WSMsgType.BINARY}:
                 return frame
             text = frame.data if isinstance(frame.data, str) else frame.data.decode("utf-8", "replace")
             if self.is_relay:
                 return gateway.redactor.data(text)
-            self.unread[ws] = split_frame(text)[::-1]
-        return gateway.without_secrets(self.unread[ws].pop())
+            self.unread[ws] = split_frame(text)
+        return gateway.without_secrets(message)
 
     def close_reason(self, last: aiohttp.WSMessage) -> Failure:
         """Return why the socket was closed. `last` is the message that ended it."""
