@@ -150,6 +150,7 @@ def gauge(code: str) -> dict[str, object]:
         [{'open{code="200"}': gauge("200"), 'open{code="500"}': gauge("500")}],
         [{"open": [gauge("200"), gauge("500")]}],
         [{"open": gauge("200")}, {"open": gauge("500")}],
+        [{"open": [gauge(str(code)) | {"labels": {"code": code}} for code in (200, 500)]}],
     ],
 )
 def test_metrics_that_differ_only_in_labels_have_their_own_series(messages: list[object]) -> None:

@@ -213,7 +213,8 @@ async def test_certificate_that_is_valid_until_9999_survives_a_checkpoint_and_a_
 
 
 async def test_state_with_huge_responses_is_restored(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(checkpoint, "MAX_STATE_BYTES", 1_000_000)
+    for limit in ("MAX_STATE_BYTES", "_SHORTENED_BYTES"):
+        monkeypatch.setattr(checkpoint, limit, 1_000_000)
     observations, _members = await observe([USUAL | {Call.STATUS: USUAL[Call.STATUS] + " " * 10**6}])
     projection = blank_projection(START_NS)
     for observation in observations:

@@ -270,7 +270,7 @@ async def test_desktop_app_continues_from_the_checkpoint_of_an_earlier_gateway(
 ) -> None:
     observed.cluster.observations_protocol = f"helios-observations-{FOLD_VERSION - 1}"
     monkeypatch.setattr(live_recorder, "FOLD_VERSION", FOLD_VERSION - 1)
-    monkeypatch.delattr("helios_desktop.core.monitor.monitor.restore")
+    monkeypatch.delattr("helios_desktop.core.monitor.monitor.restore_checked")
     async with observed.serving(), watching(observed.url) as monitor:
         await until(lambda: assess(monitor.state).level is Health.HEALTHY)
         assert monitor.is_relayed
