@@ -1,4 +1,4 @@
-"""The state that all parts of a window share: the shown cluster, whether it is paused, theme and time format."""
+"""What all parts of a window read: what its navigator shows, the theme and the time format."""
 
 from collections.abc import Iterable
 from typing import Final
@@ -7,6 +7,7 @@ from PySide6.QtCore import QObject, Signal
 
 from helios_desktop.core.cluster.incidents.story import IncidentStory
 from helios_desktop.core.cluster.state import ClusterState, assess
+from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.health import ClusterHealth, Health
 from helios_desktop.core.model.incident import Incident
@@ -18,6 +19,8 @@ from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.registry import SOURCES
 from helios_desktop.core.sources.source import Wording
+from helios_desktop.qt.navigator import Navigator
+from helios_desktop.qt.shown import File, Page, Paused, Shown, content_of, live_of, replay_of, source_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import connection_summary
 
@@ -28,27 +31,20 @@ _CALM_AFTER_NS: Final = 60 * NS
 class ViewContext(QObject):
     """Widgets read this when they are painted, and connect to the signals that need an immediate response.
 
-    source:   the cluster, live or replayed; None on the start page
-    live:     the live cluster, which continues during a replay
+    navigator:    changes what is shown
     theme, times: the colours and the time format
     """
 
     source_changed = Signal()
-    """The window shows another cluster, or another time of a replay after a jump."""
+    """`source` or `live` has changed."""
     leaving_cluster = Signal()
-    """The window is about to show another cluster. Selections and filters end, since they are about this one."""
+    """Precedes `source_changed` if that is another cluster. Selections and filters end, being about the old one."""
     appearance_changed = Signal()
     """The theme or the time format has changed."""
-    paused = Signal(bool)
-    """The view was paused or resumed."""
-    present_requested = Signal()
-    """The user asked for the present, so rows and axes that were scrolled or zoomed follow it again."""
     node_changed = Signal()
     """The user opened or closed a node."""
     subscriptions_requested = Signal()
     """The user clicked on "Turned off", which opens the subscriptions."""
-    incident_requested = Signal(object)
-    """Any part emits this with an `Incident` of the shown cluster, open or over, and the window shows it."""
     file_written = Signal(str, object)
     """The user has saved a file: the sentence that says so, and its `Path`."""
     incident_changed = Signal()
@@ -60,25 +56,46 @@ class ViewContext(QObject):
         super().__init__()
         self.theme = theme
         self.times = times
-        self.live: ClusterSource | None = None
-        self._source: ClusterSource | None = None
-        self._frozen: tuple[ClusterState, int] | None = None
+        self.navigator = Navigator()
+        self.navigator.setParent(self)
+        self.navigator.changed.connect(self._follow)
         self._node: str | None = None
         self._story: IncidentStory | None = None
-        self._is_past_incident = False
+        self._is_story_past = False
+
+    def _follow(self, before: Shown) -> None:
+        old, new = source_of(before), self.source
+        if old is not None and not _is_same_cluster(old, new):
+            self.open_node(None)
+            self.leaving_cluster.emit()
+        if old is not new or (self.live is not None and live_of(before) != live_of(self.navigator.shown)):
+            self.source_changed.emit()
 
     @property
     def source(self) -> ClusterSource | None:
-        """The cluster that is shown."""
-        return self._source
+        """The cluster that is shown, live or replayed."""
+        return self.navigator.source
 
-    def show(self, source: ClusterSource | None) -> None:
-        """Show another cluster, or none. This ends a pause."""
-        if self._source is not None and not _is_same_cluster(self._source, source):
-            self.open_node(None)
-            self.leaving_cluster.emit()
-        self._source, self._frozen = source, None
-        self.source_changed.emit()
+    @property
+    def live(self) -> Monitor | None:
+        """The monitor of the cluster whose present or past is shown; None for a file."""
+        return self.navigator.live
+
+    @property
+    def replay(self) -> Replay | None:
+        """The source if it is a journal or a file."""
+        return replay_of(self.navigator.shown)
+
+    @property
+    def monitor(self) -> Monitor | None:
+        """The source if it is live or paused."""
+        return None if self.is_replay else self.live
+
+    @property
+    def demo(self) -> DemoAccess | None:
+        """The gateway of the demo, if `monitor` watches it."""
+        cluster = self.navigator.cluster
+        return None if cluster is None or self.monitor is None else cluster.demo
 
     def set_appearance(self, theme: Theme, times: TimeStyle) -> None:
         """Set the theme and the time format."""
@@ -86,23 +103,30 @@ class ViewContext(QObject):
             self.theme, self.times = theme, times
             self.appearance_changed.emit()
 
-    def pause(self, is_paused: bool) -> None:
-        """Pause or resume the view. Recording continues."""
-        if is_paused != self.is_paused and self._source is not None:
-            self._frozen = (self._source.state, self._source.now_ns()) if is_paused else None
-            self.paused.emit(is_paused)
-        if not is_paused:
-            self.present_requested.emit()
+    @property
+    def is_covered(self) -> bool:
+        """Whether the start page, or that of all clusters, is shown instead of the panels."""
+        return isinstance(self.navigator.shown, Page) or self.source is None
 
     @property
     def is_paused(self) -> bool:
         """Whether the view is paused."""
-        return self._frozen is not None
+        return isinstance(content_of(self.navigator.shown), Paused)
 
     @property
     def is_replay(self) -> bool:
-        """Whether a replay is shown."""
-        return isinstance(self._source, Replay)
+        """Whether the past of a cluster is shown, or a file."""
+        return self.replay is not None
+
+    @property
+    def is_file(self) -> bool:
+        """Whether a file is shown."""
+        return isinstance(content_of(self.navigator.shown), File)
+
+    @property
+    def has_position(self) -> bool:
+        """Whether one time of a replay is shown, so that what happened later is dimmed."""
+        return self.is_replay and not self.is_past_incident
 
     @property
     def wording(self) -> Wording:
@@ -138,12 +162,12 @@ class ViewContext(QObject):
     @property
     def is_past_incident(self) -> bool:
         """Whether the window shows the period of an incident that is over, and not the cluster at one time."""
-        return self._is_past_incident
+        return self.navigator.incident is not None and self.navigator.incident.is_past
 
-    def show_story(self, story: IncidentStory | None, *, is_past: bool) -> None:
-        """Say which incident the window shows. To open one, emit `incident_requested`."""
-        before, was_past = self._story, self._is_past_incident
-        self._story, self._is_past_incident = story, is_past
+    def show_story(self, story: IncidentStory | None) -> None:
+        """Set the story of the navigator's incident, or of the headline's."""
+        before, was_past, is_past = self._story, self._is_story_past, self.is_past_incident
+        self._story, self._is_story_past = story, is_past
         if (story and story.incident.key, is_past) != (before and before.incident.key, was_past):
             self.incident_changed.emit()
         if (story, is_past) != (before, was_past):
@@ -152,9 +176,10 @@ class ViewContext(QObject):
     @property
     def state(self) -> ClusterState:
         """The state to draw."""
-        if self._frozen is not None:
-            return self._frozen[0]
-        return _EMPTY_STATE if self._source is None else self._source.state
+        content = content_of(self.navigator.shown)
+        if isinstance(content, Paused):
+            return content.state
+        return _EMPTY_STATE if (source := self.source) is None else source.state
 
     @property
     def names(self) -> ShortNames:
@@ -163,21 +188,21 @@ class ViewContext(QObject):
 
     def subscribe(self, topics: Iterable[Topic], *, is_on: bool = True) -> None:
         """Turn subscriptions of the shown cluster on or off. In a replay, this does nothing."""
-        source = self._source
-        if isinstance(source, Monitor):
-            source.subscribe(source.topics.union(topics) if is_on else source.topics.difference(topics))
+        if (monitor := self.monitor) is not None:
+            monitor.subscribe(monitor.topics.union(topics) if is_on else monitor.topics.difference(topics))
 
     @property
     def now_ns(self) -> int:
         """The time for which `state` is drawn."""
-        if self._frozen is not None:
-            return self._frozen[1]
-        return 0 if self._source is None else self._source.now_ns()
+        content = content_of(self.navigator.shown)
+        if isinstance(content, Paused):
+            return content.at_ns
+        return 0 if (source := self.source) is None else source.now_ns()
 
     @property
     def health(self) -> ClusterHealth:
         """The health of the cluster at that time."""
-        return ClusterHealth(headline="", detail="") if self._source is None else assess(self.state, self.now_ns)
+        return ClusterHealth(headline="", detail="") if self.source is None else assess(self.state, self.now_ns)
 
     @property
     def is_calm(self) -> bool:

@@ -5,7 +5,7 @@ import random
 import sys
 from collections.abc import Callable, Mapping
 from pathlib import Path
-from typing import Any
+from typing import Any, cast
 
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
@@ -23,8 +23,10 @@ from helios_desktop.core.model.observation import (
     tick,
 )
 from helios_desktop.core.model.topics import Topic
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.helios.rest import RestCall
 from helios_desktop.core.sources.helios.subscription import subscribe_frame
@@ -158,13 +160,11 @@ class FakeHost:
         self.secrets = Secrets(lambda: None)
         self.settings = LiveSettings(SettingsFile(folder))
         self._journals = folder / "journals"
-        self.demo: DemoAccess | None = None
         self.demos = 0
         self.configs: list[ClusterConfig] = []
         self.recordings: list[Path] = []
         self.error: str | None = None
         self.opened: tuple[OpenCluster, ...] = ()
-        self.shown: OpenCluster | None = None
         self.waiting: tuple[SavedCluster, ...] = ()
         self.asked: list[tuple[str, OpenCluster | SavedCluster | None]] = []
 
@@ -188,28 +188,32 @@ class FakeHost:
         return self.error
 
     def open(self, story: Story) -> OpenCluster:
-        """Let a cluster be open; the first one is shown."""
+        """Let a cluster be open."""
         opened = OpenCluster(story.monitor.config)
         opened.monitor = story.monitor
         self.opened = (*self.opened, opened)
-        self.shown = self.shown or opened
         return opened
-
-    def show(self, opened: OpenCluster) -> None:
-        """Write it down."""
-        self.asked.append(("show", opened))
-
-    async def close(self, opened: OpenCluster) -> None:
-        """Write it down."""
-        self.asked.append(("close", opened))
 
     def discard(self, saved_cluster: SavedCluster) -> None:
         """Write it down."""
         self.asked.append(("forget", saved_cluster))
 
 
+def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | None = None) -> None:
+    """Show a replay as a file, or anything else as the only open cluster."""
+    if isinstance(source, Replay):
+        view.navigator.open_file(source)
+    elif source is None:
+        view.navigator.follow_clusters(())
+        view.navigator.go_live()
+    else:
+        cluster = OpenCluster(source.config, demo)
+        cluster.monitor = cast("Monitor", source)
+        view.navigator.show(cluster)
+
+
 def view_of(story: Story, times: TimeStyle = TimeStyle.UTC) -> ViewContext:
     """Return what the parts of a window that shows this cluster share."""
     view = ViewContext(DARK, times)
-    view.show(story.monitor)
+    show(view, story.monitor)
     return view

@@ -31,7 +31,7 @@ from tests.core.cluster.scene import START_S as CAPTURED_S
 from tests.core.sources.etcd.captures import START_NS as ETCD_START_NS
 from tests.core.sources.etcd.captures import observations
 from tests.qt.real_cluster import GATEWAYS, replay
-from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
+from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story, show
 from tests.qt.simulated import SimulatedStory
 from tests.tools.small_png import save_small
 from tests.tools.terminal_picture import terminal_picture
@@ -178,7 +178,7 @@ async def settle(window: MainWindow) -> None:
     """Layouts settle within a few turns of the loop; each refresh draws the same instant."""
     source = window.view.source
     if source is not None and source.history is not None:
-        await until(lambda: window.history_controller.history.overview is not None)
+        await until(lambda: window.panels.history.overview is not None)
     for _turn in range(_TURNS):
         await asyncio.sleep(0)
         window.pacer.refresh()
@@ -230,7 +230,7 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
             opened.demo = host.demo = FakeDemo()
         window = MainWindow(host, app, settings, picture.theme)
         window.resize(*picture.size)
-        window.show_monitor(story.monitor)
+        show(window.view, story.monitor)
         window.show()
         await settle(window)
         save_small((await picture.take(window)).toImage(), path)

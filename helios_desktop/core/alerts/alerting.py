@@ -17,7 +17,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_types import Severity
 from helios_desktop.core.model.observation import ClockChange, Kind, Observation
 from helios_desktop.core.monitor.clock import shifted
-from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.monitor.recorded import notification_log_of
 from helios_desktop.core.system.tasks import in_background
 
@@ -50,7 +50,7 @@ class ClusterAlerting:
         self._alerts = Alerts(last_number=int(now().timestamp()))
         self._waiting: dict[int, Alert] = {}
         self._notified: set[int] = set()
-        self.source: ClusterSource | None = None
+        self.source: Monitor | None = None
         """The source that is checked at present."""
         self._remove_listener: Callable[[], None] = lambda: None
 
@@ -61,7 +61,7 @@ class ClusterAlerting:
             alert for alert in (*self._alerts.active.values(), *self._alerts.resolved) if self._is_wanted(alert)
         )
 
-    def follow(self, source: ClusterSource | None) -> None:
+    def follow(self, source: Monitor | None) -> None:
         """Check this source from now on. The alerts continue."""
         if source is not self.source:
             self.stop()
@@ -117,7 +117,7 @@ def _texts(alerts: Alerts) -> list[str]:
     return [alert.text for alert in alerts.active.values()]
 
 
-def _not_recording(source: ClusterSource) -> tuple[Condition, ...]:
+def _not_recording(source: Monitor) -> tuple[Condition, ...]:
     status = source.recording
     if status is None or not status.problem:
         return ()

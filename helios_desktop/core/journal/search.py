@@ -44,7 +44,6 @@ _MAY_HAVE_WORDS: Final = (
     "SELECT rowid FROM event_text(?) "  # noqa: S608 - ours
     f"UNION ALL SELECT id FROM event INDEXED BY event_other_characters WHERE {HAS_OTHER_CHARACTERS}"
 )
-_BACK_AT_ONCE: Final = 64
 """An observation reports only a few events, so this many rows usually contain one of an earlier observation."""
 
 
@@ -314,26 +313,9 @@ def latest_events(reader: JournalReader, event_filter: EventFilter, limit: int, 
     return found
 
 
-def event_after(reader: JournalReader, first: int, event_filter: EventFilter) -> int | None:
-    """Return the first matching event from `first` on, None if there is none."""
-    return next_of(Search(reader, event_filter), first - 1, 1)
-
-
-def event_before(reader: JournalReader, end: int, seq: int) -> int | None:
-    """Return the last event below `end` that was reported before observation `seq`, None if there is none."""
-    before = end
-    while numbers := latest_events(reader, EventFilter(), _BACK_AT_ONCE, before):
-        rows = reader.rows(numbers)
-        for number in numbers:
-            if number in rows and rows[number].seq < seq:
-                return number
-        before = numbers[-1]
-    return None
-
-
 def first_led_ns(reader: JournalReader) -> int | None:
     """Return when a leader was first known, None if there never was one."""
-    number = event_after(reader, 0, _LEADER_CHANGES)
+    number = next_of(Search(reader, _LEADER_CHANGES), -1, 1)
     row = None if number is None else reader.rows((number,)).get(number)
     return None if row is None else row.at_ns
 

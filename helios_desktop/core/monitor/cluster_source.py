@@ -1,16 +1,13 @@
 """What panels show: a cluster that is monitored live, or a replay."""
 
-from collections.abc import Callable
 from pathlib import Path
 from typing import Protocol
 
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore
-from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.recordings.replay import Replay
 
 
 class ClusterSource(Protocol):
@@ -47,20 +44,7 @@ class ClusterSource(Protocol):
     def now_ns(self) -> int:
         """Return the time that is shown: the current time, or the position of a replay."""
 
-    def listen(self, listener: Listener) -> Callable[[], None]:
-        """Call `listener` with each observation and its events. Return a function that stops this.
-
-        Observations can arrive in batches. `state` then already includes the whole batch.
-        """
-
 
 def environment_of(cluster: ClusterSource) -> str:
     """Return the environment label: DEMO for simulated data, otherwise the one that the user chose, which can be ""."""
     return "DEMO" if cluster.state.is_simulated else cluster.config.environment
-
-
-def opened_recording(shown: ClusterSource | None, live: ClusterSource | None) -> Replay | None:
-    """Return the replay that is shown if it is of an opened file; None if it is the history of the live cluster."""
-    if isinstance(shown, Replay) and (live is None or live.history != shown.history):
-        return shown
-    return None

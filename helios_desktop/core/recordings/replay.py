@@ -1,25 +1,19 @@
-"""Replays a recording: at any time and any speed. It has no connection to a cluster."""
+"""Replays a recording: at any time. It has no connection to a cluster."""
 
 import asyncio
 import sqlite3
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
 from helios_desktop.core.cluster.history.event_log import EventLog
 from helios_desktop.core.cluster.history.series import SeriesStore
-from helios_desktop.core.cluster.projection import Listener
 from helios_desktop.core.cluster.state import ClusterState
 from helios_desktop.core.config.cluster_config import ClusterConfig
-from helios_desktop.core.journal.errors import FAILURES, Failure
 from helios_desktop.core.journal.reader import JournalReader
-from helios_desktop.core.journal.search import event_after, event_before
 from helios_desktop.core.journal.writer_thread import RecordingStatus
-from helios_desktop.core.model.event_filter import EventFilter
-from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.state_at import (
     EmptyError,
     ReplayPosition,
@@ -29,18 +23,12 @@ from helios_desktop.core.recordings.state_at import (
     replay_steps,
 )
 from helios_desktop.core.sources.log_warnings import LogWarning, read_warnings
-from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 
-FRAME_S: Final = 1 / 30
-"""The time between two updates while playing."""
-SPEEDS: Final = (0.1, 0.5, 1.0, 2.0, 5.0, 10.0, 60.0, 300.0, 1000.0)
-MAX_PER_FRAME: Final = 500
-"""Maximum number of observations to fold per update. If there are more, the replay jumps to the nearest checkpoint."""
+MAX_FOLDED: Final = 500
+"""Maximum number of observations to fold per seek. If there are more, the replay jumps to the nearest checkpoint."""
 _PER_TURN: Final = 100
 """After so many, the event loop gets a turn: a fold can take half a millisecond."""
-MAX_IDLE_NS: Final = 10_000_000_000
-"""A longer period without observations is skipped, since a recording has at least one per second."""
 
 T = TypeVar("T")
 
@@ -66,10 +54,6 @@ class Replay:
     first_ns, last_ns: the time range. If the journal is still being written, `refresh_end` updates it
     remarks:           those of its manifest, if it was made from logs
     warnings:          those in these logs that no incident explains
-    speed:             the playback speed, 1.0 for real time
-    jumped:            called when `log` and `series` have been replaced
-    moved:             called when the time has changed, or playing has stopped
-    failed:            called if the file cannot be read while playing
     """
 
     def __init__(
@@ -87,19 +71,12 @@ class Replay:
         self.last_ns = last_ns
         self.remarks: tuple[str, ...] = ()
         self.warnings = warnings
-        self.speed = 1.0
-        self.jumped: Callable[[], None] = lambda: None
-        self.moved: Callable[[], None] = lambda: None
-        self.failed: Callable[[Failure], None] = lambda _error: None
         self._reader = reader
         self._position = position
         self._seq = position.seq
         self._at_ns = min(max(at_ns, first_ns), last_ns)
         self._moving = asyncio.Lock()
         self._reading = asyncio.Lock()
-        self._playing: asyncio.Task[None] | None = None
-        self._tasks = Tasks()
-        self._listeners: list[Listener] = []
 
     @property
     def state(self) -> ClusterState:
@@ -126,19 +103,9 @@ class Replay:
         """Return None, since a replay is not recorded."""
         return None
 
-    @property
-    def is_playing(self) -> bool:
-        """Return whether time advances by itself."""
-        return self._playing is not None
-
     def now_ns(self) -> int:
         """Return the time that is shown, in nanoseconds since the epoch."""
         return self._at_ns
-
-    def listen(self, listener: Listener) -> Callable[[], None]:
-        """Call `listener` for each observation while playing. Return a function that stops this."""
-        self._listeners.append(listener)
-        return lambda: self._listeners.remove(listener)
 
     async def seek(self, at_ns: int) -> None:
         """Go to a time, or to the nearest recorded one. Raises `sqlite3.Error`."""
@@ -154,72 +121,16 @@ class Replay:
                 await self._apply(move)
             return move is not None
 
-    async def step(self, forwards: bool) -> int | None:
-        """Go to the next or previous event. Return its number, None if there is none.
-
-        Events of one observation count as one step. Raises `sqlite3.Error`.
-        """
-
-        def find() -> tuple[int, _Move] | None:
-            end, seq = self.log.end, self._seq
-            number = event_after(self._reader, end, EventFilter()) if forwards else event_before(self._reader, end, seq)
-            move = None if number is None else self._plan_move_to_event(number)
-            return None if number is None or move is None else (number, move)
-
-        async with self._moving:
-            found = await self._read(find)
-            if found is None:
-                return None
-            number, move = found
-            await self._apply(move)
-            return number
-
     async def refresh_end(self) -> None:
         """Update the time range of a journal that is still being written."""
         span_ns = await self._read(self._reader.span_ns)
         if span_ns is not None:
             self.first_ns, self.last_ns = span_ns[0], max(span_ns)
 
-    def play(self) -> None:
-        """Advance the time at `speed` until `pause`, or until the end of the recording."""
-        if self._playing is None:
-            self._playing = self._tasks.start(self._play(), "replay")
-
-    def pause(self) -> None:
-        """Stop playing."""
-        self._playing = None
-
     async def close(self) -> None:
-        """Stop playing, and close the file."""
-        self.pause()
-        await self._tasks.wait()
+        """Close the file."""
         async with self._moving, self._reading:
             self._reader.close()
-
-    async def _play(self) -> None:
-        loop, playing = asyncio.get_running_loop(), asyncio.current_task()
-        last = loop.time()
-        try:
-            while self._playing is playing and await self._has_more():
-                await asyncio.sleep(FRAME_S)
-                now = loop.time()
-                passed_ns = int((now - last) * self.speed * NS)
-                last = now
-                async with self._moving:
-                    if self._playing is playing:
-                        until_ns = min(self.last_ns, self._at_ns + passed_ns)
-                        await self._apply(await self._read(partial(self._plan_advance, until_ns)))
-        except FAILURES as error:
-            self.failed(error)
-        finally:
-            if self._playing is playing:
-                self._playing = None
-        self.moved()
-
-    async def _has_more(self) -> bool:
-        if self._at_ns >= self.last_ns:
-            await self.refresh_end()
-        return self._at_ns < self.last_ns
 
     async def _read(self, call: Callable[[], T]) -> T:
         async with self._reading:
@@ -227,18 +138,12 @@ class Replay:
 
     # These methods read the file, so they run in a thread
 
-    def _plan_advance(self, until_ns: int) -> _Move:
-        following = next(self._reader.observations(self._seq, self._seq + 1), None)
-        if following is not None and following[1].received_ns - self._at_ns > MAX_IDLE_NS:
-            until_ns = max(until_ns, following[1].received_ns)
-        return self._plan_move(self._reader.seq_at(until_ns), until_ns)
-
     def _plan_move_to_event(self, number: int) -> _Move | None:
         row = self._reader.rows((number,)).get(number)
         return None if row is None else self._plan_move(row.seq, row.at_ns)
 
     def _plan_move(self, seq: int, at_ns: int) -> _Move:
-        if 0 <= seq - self._seq <= MAX_PER_FRAME and can_continue(self._reader, self._position, seq, at_ns):
+        if 0 <= seq - self._seq <= MAX_FOLDED and can_continue(self._reader, self._position, seq, at_ns):
             observations = list(replay_steps(self._reader, self._position.run, self._seq, seq))
             if len(observations) == seq - self._seq:  # otherwise retention has deleted some
                 return _Move(at_ns, observations)
@@ -249,17 +154,13 @@ class Replay:
     async def _apply(self, move: _Move) -> None:
         if move.position is not None:
             self._position, self._seq, self._at_ns = move.position, move.position.seq, move.at_ns
-            self.jumped()
         for count, (seq, observation, stored) in enumerate(move.observations, 1):
             if count % _PER_TURN == 0:
                 await asyncio.sleep(0)
             self._seq = seq
             self._at_ns = observation.received_ns
-            recorded = self._position.projection.apply(observation, stored)
-            for listener in tuple(self._listeners):
-                listener(observation, recorded.events)
+            self._position.projection.apply(observation, stored)
         self._at_ns = move.at_ns
-        self.moved()
 
 
 async def open_replay(path: Path, config: ClusterConfig, at_ns: int | None = None) -> Replay:

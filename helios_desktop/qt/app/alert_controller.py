@@ -44,7 +44,8 @@ class AlertController:
         self.tray.message_clicked.connect(self._go_to)
         self.tray.quit_requested.connect(window.close)
         window.incidents_seen.connect(self.alerting.mark_seen)
-        window.settings_controller.notification_problem = lambda: self.desktop.problem
+        dialog = window.settings_controller
+        dialog.opening.connect(lambda: dialog.show_notification_problem(self.desktop.problem))
 
     def begin(self) -> None:
         """Allow notifications, and show the tray icon."""
@@ -93,7 +94,7 @@ class AlertController:
 
     def _show_cluster(self, opened: OpenCluster) -> None:
         self._window.bring_to_front()
-        self._window.show_cluster(opened)
+        self._window.view.navigator.show(opened)
 
 
 def _find_service(opened: Callable[[object], None]) -> "NotificationService | None":

@@ -191,7 +191,7 @@ async def _open_request(request: OpenRequest, program: Program, host: WindowHost
             window.say(await host.show_recording(*request.files, reanalyzes=request.reanalyzes))
         elif request.source.is_demo:
             program.demo_options = request.demo
-            host.show(await program.fleet.open_demo())
+            window.view.navigator.show(await program.fleet.open_demo())
         elif request.source.name:
             # The user is not at the terminal of this process, so missing credentials are entered in the window.
             config = await resolve_cluster(

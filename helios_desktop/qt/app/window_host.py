@@ -1,4 +1,4 @@
-"""Connects the window to the program: opens clusters and recordings, and decides which one is shown."""
+"""Connects the window to the program: opens and closes clusters and recordings."""
 
 from functools import partial
 from pathlib import Path
@@ -6,7 +6,7 @@ from pathlib import Path
 from PySide6.QtCore import QSettings
 from PySide6.QtWidgets import QApplication
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
+from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
 from helios_desktop.core.config.secrets import WAITING, Secrets
 from helios_desktop.core.journal.files import CancelledError, RecordingError
@@ -22,6 +22,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.session_restore import SessionRestore
 from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.shown import live_of
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_desktop.qt.window.main_window import MainWindow
@@ -29,11 +30,7 @@ from helios_gateway.demo.demo_cluster import why_no_demo
 
 
 class WindowHost:
-    """Creates `window`, and implements `AppInterface` for it. Call `shut_down` at the end.
-
-    If the cluster in the window is closed, the next one in the list takes its place. An empty window shows the first
-    cluster that is opened.
-    """
+    """Creates `window`, and implements `AppInterface` for it. Call `shut_down` at the end."""
 
     def __init__(
         self,
@@ -47,11 +44,12 @@ class WindowHost:
         self._program = program
         self._session = session
         self.settings = settings
-        self._shown: OpenCluster | None = None
         self._last_sentence = ""
-        self._opened = self.opened
         self._tasks = Tasks()
         self.window = MainWindow(self, app, layout, theme)
+        self._navigator = self.window.view.navigator
+        self._navigator.changed.connect(self._follow_navigator)
+        self._navigator.stop_requested.connect(lambda cluster: self._tasks.start(self._close(cluster)))
         program.secrets.say = self.window.say
         program.secrets.on_answer = partial(self.window.panels.banner.withdraw, WAITING)
         self._stop_listening = program.fleet.listen(self._on_fleet_changed)
@@ -84,24 +82,14 @@ class WindowHost:
         return self._program.fleet.opened
 
     @property
-    def shown(self) -> OpenCluster | None:
-        """The cluster in the window."""
-        return self._shown
-
-    @property
     def waiting(self) -> tuple[SavedCluster, ...]:
         """The clusters of the last session that need the user to sign in."""
         return self._session.waiting
 
-    @property
-    def demo(self) -> DemoAccess | None:
-        """The gateway of the demo, if the window shows the demo cluster."""
-        return None if self._shown is None else self._shown.demo
-
     async def start_demo(self) -> str | None:
         """Open the demo cluster and show it. Return an error message, or None."""
         try:
-            self.show(await self._program.fleet.open_demo())
+            self._navigator.show(await self._program.fleet.open_demo())
         except OSError as error:
             return why_no_demo(error)
         return None
@@ -123,7 +111,7 @@ class WindowHost:
                     await fleet.close(opened)
             self.window.panels.charts.range.show_everything()
         opened = await fleet.open(config)
-        self.show(opened)
+        self._navigator.show(opened)
         if config.credentials.is_anonymous and opened.monitor is not None:
             self._ask_if_login_is_required(opened.monitor)
         return None
@@ -163,51 +151,28 @@ class WindowHost:
         if window.is_closed:
             await replay.close()
         else:
-            window.show_replay(replay, recording)
-            window.incidents.show_worst()
+            self._navigator.open_file(replay, recording)
+            self._navigator.open_worst_incident()
         return sentence
 
-    def show(self, opened: OpenCluster) -> None:
-        """Show this cluster in the window. If it is shown already, the window stays paused; a replay is closed."""
-        is_shown = self.window.shown is not None and self.window.shown is opened.monitor
-        if opened is not self._shown or not is_shown:
-            self._select(opened)
-        else:
-            self.window.show_page()
-
-    async def close(self, opened: OpenCluster) -> None:
-        """Stop watching a cluster."""
-        await self._program.fleet.close(opened)
+    async def _close(self, cluster: OpenCluster) -> None:
+        await self._program.fleet.close(cluster)
+        self.window.panels.banner.confirm(f"{cluster.shown_config.name} was closed, and is no longer monitored.")
 
     def discard(self, saved_cluster: SavedCluster) -> None:
         """Remove a cluster from `waiting`."""
         self._session.discard(saved_cluster)
 
-    def _select(self, opened: OpenCluster | None) -> None:
-        self._shown = self._session.shown = opened
-        self._last_sentence = ""
-        self.window.show_monitor(None if opened is None else opened.monitor)
-        self._show_message()
-
-    def _show_message(self) -> None:
-        """Show a new message of the cluster once, so that the user can dismiss it."""
-        sentence = "" if self._shown is None else self._shown.message
+    def _follow_navigator(self) -> None:
+        """Tell the session which cluster is live, and show a new message of it once, so that it can be dismissed."""
+        live = live_of(self._navigator.shown)
+        self._session.shown = None if live is None else live.cluster
+        sentence = "" if live is None else live.cluster.message
         if sentence and sentence != self._last_sentence:
             self.window.say(sentence)
         self._last_sentence = sentence
 
     def _on_fleet_changed(self) -> None:
-        """Update the window after a cluster was opened or closed, or has a new monitor or message."""
-        before, self._opened = self._opened, self.opened
-        window, shown = self.window, self._shown
-        if shown is None:
-            first = next((opened for opened in self._opened if opened.monitor), None)
-            if window.shown is None and first is not None:
-                self._select(first)
-        elif shown not in self._opened:
-            position = min(before.index(shown), len(self._opened) - 1)
-            self._select(self._opened[position] if self._opened else None)
-        elif shown.monitor is not window.live:
-            self._select(shown)
-        self._show_message()
-        window.pacer.request_refresh()
+        self._navigator.follow_clusters(self.opened)
+        self._follow_navigator()
+        self.window.pacer.request_refresh()

@@ -1,7 +1,6 @@
 """The open clusters: the menu below the name of the shown cluster, and its actions."""
 
 from collections import Counter
-from collections.abc import Callable
 from functools import partial
 from typing import Final
 
@@ -12,11 +11,11 @@ from helios_desktop.core.config.saved_clusters import SavedCluster
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.monitor.fleet import OpenCluster
-from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.commands.actions import Action, MenuSection, needs_live_cluster
+from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.commands.commands import Commands
 from helios_desktop.qt.connect.connect_controller import ConnectController
 from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.theme import Theme
 from helios_desktop.qt.wording.connection_text import gateways_text
@@ -36,38 +35,23 @@ def state_of(opened: OpenCluster) -> tuple[Health, str]:
 
 
 class ClusterMenu:
-    """The menu and actions that switch clusters.
+    """The menu and actions that switch clusters."""
 
-    show, show_all, show_saved: show one cluster, the page with all open clusters, and the start page
-    """
-
-    def __init__(
-        self,
-        host: AppInterface,
-        connect_controller: ConnectController,
-        tasks: Tasks,
-        *,
-        show: Callable[[OpenCluster], None],
-        show_all: Callable[[], None],
-        show_saved: Callable[[], None],
-    ) -> None:
+    def __init__(self, host: AppInterface, navigator: Navigator, connect_controller: ConnectController) -> None:
         self._host = host
+        self._navigator = navigator
         self._connect_controller = connect_controller
-        self._tasks = tasks
-        self._show = show
-        self._show_all = show_all
-        self._show_saved = show_saved
         self.saved: tuple[SavedCluster, ...] = ()
         self.unseen = Counter[OpenCluster]()
         """The number of new incidents per cluster."""
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions for all clusters, and for the shown one."""
+        """Return the actions that show a page of clusters."""
         return (
             Action(
                 "clusters.all",
                 "&All clusters",
-                self._show_all,
+                self._navigator.toggle_all_clusters,
                 MenuSection.CLUSTERS,
                 "Ctrl+Shift+A",
                 "Show the state of all open clusters, the worst first",
@@ -76,18 +60,10 @@ class ClusterMenu:
             Action(
                 "clusters.manage",
                 "&Manage saved clusters",
-                self._show_saved,
+                self._navigator.show_start_page,
                 MenuSection.SAVED,
                 "Ctrl+Shift+S",
                 synonyms="edit remove delete duplicate start page",
-            ),
-            Action(
-                "cluster.close",
-                "C&lose the cluster",
-                self.close_shown,
-                MenuSection.CLUSTER,
-                "Ctrl+W",
-                needs=needs_live_cluster,
             ),
         )
 
@@ -103,8 +79,8 @@ class ClusterMenu:
                 headline += f", {plural(self.unseen[opened], 'new incident')}"
             text = f"{opened.shown_config.name}\t{headline}".replace("&", "&&")
             icon = line_icon(LEVEL_SYMBOLS[level], colours.get(level, theme.text_secondary))
-            action = menu.addAction(icon, text, partial(self._show, opened))
-            if opened is self._host.shown:
+            action = menu.addAction(icon, text, partial(self._navigator.show, opened))
+            if opened is self._navigator.cluster:
                 font = action.font()
                 font.setBold(True)
                 action.setFont(font)
@@ -119,8 +95,3 @@ class ClusterMenu:
         menu.addSeparator()
         menu.addActions([commands[name] for name in ("cluster.connect", "cluster.demo", "recording.open")])
         return menu
-
-    def close_shown(self) -> None:
-        """Stop watching the shown cluster."""
-        if self._host.shown is not None:
-            self._tasks.start(self._host.close(self._host.shown))

@@ -13,10 +13,11 @@ class ActionContext:
     """What the window shows, as far as it decides which actions are available.
 
     is_watching:     it shows a cluster, live or recorded
-    is_connected:    it shows a live cluster to which this process is connected
+    is_connected:    it shows a cluster that is live or paused
     has_history:     it has a recording history, or shows a recording
     is_replay:       it shows a recording
     has_live:        a cluster is live, shown or behind a replay
+    in_front:        what *Close* closes, such as `the recording`; "" for nothing
     is_demo:         it shows the demo cluster of this program
     compares_data:   the members of the cluster can compute a hash of their data
     """
@@ -26,6 +27,7 @@ class ActionContext:
     has_history: bool = False
     is_replay: bool = False
     has_live: bool = False
+    in_front: str = ""
     is_demo: bool = False
     compares_data: bool = False
 
@@ -48,11 +50,9 @@ def needs_connection(context: ActionContext) -> str:
     """Require that this process is connected to the cluster."""
     if context.is_connected:
         return ""
-    if context.is_replay:
-        return "Not available in a replay: it is not connected to a cluster."
-    if context.is_watching:
-        return "Shared view: another process owns the connection to this cluster."
-    return "No cluster is open."
+    return (
+        "Not available in a replay: it is not connected to a cluster." if context.is_replay else "No cluster is open."
+    )
 
 
 def needs_demo(context: ActionContext) -> str:
@@ -75,11 +75,6 @@ def needs_history(context: ActionContext) -> str:
     return "" if context.has_history else needs_data(context) or "Nothing is recorded for this cluster."
 
 
-def needs_replay(context: ActionContext) -> str:
-    """Require a replay."""
-    return "" if context.is_replay else "Works only in a replay: click the history bar to start one."
-
-
 class MenuSection(Enum):
     """A group of actions in a menu. `commands.MENUS` defines their order."""
 
@@ -87,7 +82,7 @@ class MenuSection(Enum):
     SAVED = auto()
     RECORDINGS = auto()
     CONNECTION = auto()
-    CLUSTER = auto()
+    CLOSE = auto()
     PROGRAM = auto()
     PAUSE = auto()
     GRAPHS = auto()

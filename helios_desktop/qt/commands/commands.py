@@ -18,7 +18,7 @@ from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
 
 MENUS: Final = {
-    "&File": (MenuSection.RECORDINGS, MenuSection.PROGRAM),
+    "&File": (MenuSection.RECORDINGS, MenuSection.CLOSE, MenuSection.PROGRAM),
     "&View": (
         MenuSection.PAUSE,
         MenuSection.GRAPHS,
@@ -28,7 +28,7 @@ MENUS: Final = {
         MenuSection.THEME,
         MenuSection.TIMES,
     ),
-    "&Cluster": (MenuSection.CLUSTERS, MenuSection.SAVED, MenuSection.CONNECTION, MenuSection.CLUSTER),
+    "&Cluster": (MenuSection.CLUSTERS, MenuSection.SAVED, MenuSection.CONNECTION),
     "&Go": (MenuSection.SEARCH, MenuSection.EVENTS, MenuSection.NOTES),
     "&Help": (MenuSection.HELP,),
 }
@@ -102,6 +102,7 @@ class Commands(QObject):
         qt_action = QAction(self)
         qt_action.setShortcuts(QKeySequence.listFromString(action.keys))
         qt_action.setMenuRole(_MENU_ROLES.get(action.id, QAction.MenuRole.NoRole))
+        qt_action.setAutoRepeat(action.place is not MenuSection.CLOSE)  # a key that is held would close all clusters
         qt_action.setCheckable(action.is_on is not None)
         qt_action.triggered.connect(partial(self._run, action))
         return qt_action

@@ -14,6 +14,7 @@ from shiboken6 import isValid
 from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.cluster_check import ClusterCheck, hand_over, keep_logins
+from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.monitor.monitor import Monitor
 from helios_desktop.core.sources.address_parser import parse_addresses
 from helios_desktop.core.sources.net.address import AddressError
@@ -25,6 +26,7 @@ from helios_desktop.qt.connect.connect_dialog import Answer, ConnectDialog
 from helios_desktop.qt.connect.question_dialog import Questions
 from helios_desktop.qt.connect.targets import TargetError, make_config, unsaved_cluster
 from helios_desktop.qt.host import AppInterface
+from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import show_dialog
 
 Command = Callable[[], Coroutine[Any, Any, str | None]]
@@ -123,13 +125,12 @@ class ConnectController:
         """Ask for the credentials again, with the other fields filled in."""
         self._start(partial(self._ask_and_connect, self._saved_cluster_of(config)))
 
-    def reconnect(self, monitor: Monitor) -> None:
-        """Let the monitor of the shown cluster connect now, or replace it if an error has stopped it."""
-        shown = self._host.shown
-        if shown is not None and shown.is_dead:
-            self._start(self._host.start_demo if shown.demo else partial(self._host.connect, shown.config))
-        else:
-            monitor.reconnect_now()
+    def reconnect(self, cluster: OpenCluster) -> None:
+        """Let the monitor of a cluster connect now, or replace it if an error has stopped it."""
+        if cluster.is_dead:
+            self._start(self._host.start_demo if cluster.demo else partial(self._host.connect, cluster.config))
+        elif cluster.monitor is not None:
+            cluster.monitor.reconnect_now()
 
     def add_gateways(self, config: ClusterConfig, addresses: str) -> None:
         """Watch a cluster through these gateways as well, with the same credentials."""
@@ -288,12 +289,12 @@ class ConnectController:
 
 
 class ConnectionActions:
-    """Controls the connection of the monitor set with `set_monitor`. `done` is called after each request."""
+    """Controls the connection of the shown cluster. `done` is called after each request."""
 
-    def __init__(self, connect_controller: ConnectController, done: Callable[[], None]) -> None:
+    def __init__(self, view: ViewContext, connect_controller: ConnectController, done: Callable[[], None]) -> None:
+        self._view = view
         self._connect_controller = connect_controller
         self._done = done
-        self._monitor: Monitor | None = None
 
     def create_actions(self) -> tuple[Action, ...]:
         """Return the actions for the connection."""
@@ -321,33 +322,29 @@ class ConnectionActions:
             ),
         )
 
-    def set_monitor(self, monitor: Monitor | None) -> None:
-        """Control this monitor."""
-        self._monitor = monitor
-
     def reconnect(self) -> None:
         """Connect now."""
-        if self._monitor is not None:
-            self._connect_controller.reconnect(self._monitor)
+        if self._view.navigator.cluster is not None:
+            self._connect_controller.reconnect(self._view.navigator.cluster)
             self._done()
 
     def disconnect(self) -> None:
         """Stay offline until `reconnect`."""
-        if self._monitor is not None:
-            self._monitor.disconnect()
+        if self._view.monitor is not None:
+            self._view.monitor.disconnect()
             self._done()
 
     def compare_data(self) -> None:
         """Ask whether to compare the data of all members."""
-        if self._monitor is not None:
-            self._connect_controller.compare_data(self._monitor)
+        if self._view.monitor is not None:
+            self._connect_controller.compare_data(self._view.monitor)
 
     def add_gateways(self, addresses: str) -> None:
         """Watch the cluster through these gateways as well."""
-        if self._monitor is not None:
-            self._connect_controller.add_gateways(self._monitor.config, addresses)
+        if self._view.monitor is not None:
+            self._connect_controller.add_gateways(self._view.monitor.config, addresses)
 
     def sign_in(self) -> None:
         """Ask for the credentials again."""
-        if self._monitor is not None:
-            self._connect_controller.sign_in_again(self._monitor.config)
+        if self._view.monitor is not None:
+            self._connect_controller.sign_in_again(self._view.monitor.config)

@@ -544,7 +544,7 @@ class GraphCanvas(QWidget):
             painter.setClipRect(QRectF(0, BELOW_LINE_PX - measures.lane, self.scale.width_px, measures.lane))
             self.lanes.paint(painter, self._look, lane, is_past=is_past)
             painter.restore()
-        if view.is_replay and not self._is_past_incident:
+        if view.has_position:
             now_x = self.scale.clip(self.view.now_ns)
             later = QColor(theme.background)
             later.setAlphaF(0.7)
@@ -564,7 +564,7 @@ class GraphCanvas(QWidget):
         view, area, px = self.view, self.axis_area, self._measures.axis
         middle = area.center().y()
         draw_text(painter, 0, middle, zone_label(view.times, self.scale.until_ns), view.theme.text_tertiary, px)
-        if view.is_replay and not self._is_past_incident:
+        if view.has_position:
             draw_marker(painter, self.gutter + self.scale.clip(view.now_ns), 0, area.top(), view.theme.accent)
         for place, text, fill, colour in self._flags():
             painter.fillRect(place, fill)
@@ -584,7 +584,7 @@ class GraphCanvas(QWidget):
             return QRectF(left, area.top() + 1, width, area.height() - 2), text, fill, colour
 
         flags, now = list[_Flag](), time_text(view.now_ns, view.times)
-        if view.is_replay and not self._is_past_incident:
+        if view.has_position:
             flags.append(flag(view.now_ns, now, theme.accent_fill, theme.on_accent))
         if self.pointed_ns is not None and scale.since_ns <= self.pointed_ns <= scale.until_ns:
             flags.append(flag(self.pointed_ns, time_text(self.pointed_ns, view.times), theme.surface, theme.text))

@@ -103,7 +103,7 @@ class History:
         )
         current = Period(since_ns, max(now_ns, since_ns + 1), state, source.series, incidents)
         live = view.live
-        end_ns = _NO_END if live is None or live.history != self._path else live.now_ns()
+        end_ns = _NO_END if live is None else live.now_ns()
         if view.is_replay:
             # The recording also has what came after the time that is shown.
             self._load(scale.since_ns, scale.until_ns, end_ns)

@@ -48,8 +48,8 @@ class GraphsPanel(GraphCanvas):
         self.setMouseTracking(True)
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self.plot_added.connect(self._overlay.raise_)
-        view.paused.connect(self.redraw)
-        view.present_requested.connect(self.range.reset)
+        view.navigator.changed.connect(self.redraw)
+        view.navigator.present_requested.connect(self.range.reset)
         self.range.changed.connect(self._range_changed)
 
     def point(self, at_ns: int | None) -> None:

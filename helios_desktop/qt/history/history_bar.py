@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Final
 
-from PySide6.QtCore import QElapsedTimer, QEvent, QPoint, QRect, QRectF, Qt, Signal
+from PySide6.QtCore import QElapsedTimer, QEvent, QPoint, QRect, QRectF, Qt
 from PySide6.QtGui import (
     QContextMenuEvent,
     QHelpEvent,
@@ -12,7 +12,6 @@ from PySide6.QtGui import (
     QPainter,
     QPaintEvent,
     QPen,
-    QResizeEvent,
     QWheelEvent,
 )
 from PySide6.QtWidgets import QMenu, QToolTip, QWidget
@@ -22,13 +21,10 @@ from helios_desktop.core.journal.notes import Note
 from helios_desktop.core.model.formatting import age_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.core.recordings.overview import RecordingOverview
-from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.history.history_painting import HistoryScene, Range, paint_history
 from helios_desktop.qt.history.history_text import describe_time
 from helios_desktop.qt.history.overview_loader import OverviewLoader, OverviewRequest, OverviewResult
-from helios_desktop.qt.history.replay_controls import ReplayControls
 from helios_desktop.qt.style.measures import HISTORY, MARGIN, measures_for
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
@@ -57,14 +53,14 @@ class HistoryBar(QWidget):
     Call `close_files` at the end.
     """
 
-    seek_requested = Signal(object)
-    """The user wants to see this time. It is emitted repeatedly during a drag."""
-
-    def __init__(self, view: ViewContext, graph_range: Callable[[], Range]) -> None:
+    def __init__(
+        self, view: ViewContext, graph_range: Callable[[], Range], incidents: Callable[[], Sequence[Incident]]
+    ) -> None:
+        """Create the bar. Each of the `incidents` gets a mark that can be clicked."""
         super().__init__()
         self._view = view
         self._graph_range = graph_range
-        self._live: ClusterSource | None = None
+        self._incidents = incidents
         self._loader = OverviewLoader(self)
         self._since_load = QElapsedTimer()
         self._loaded: OverviewResult | None = None
@@ -76,17 +72,12 @@ class HistoryBar(QWidget):
         self._graphs: Range = (0, 0)
         self._loaded_range: Range = (0, 0)
         self._mark_x: float | None = None  # where the mouse was pressed on an incident
-        self.incidents: Callable[[], Sequence[Incident]] = tuple
-        """Returns the incidents, each of which gets a mark that can be clicked."""
-        self.controls = ReplayControls(view)
         self._build()
 
     # What is shown
 
-    def show_source(self, live: ClusterSource | None) -> None:
-        """Follow the source of the view. `live` continues behind a replay."""
+    def _follow_source(self) -> None:
         source = self._view.source
-        self._live = live
         path = None if source is None else source.history
         if self._loaded is not None and self._loaded.request.path != path:
             self._loaded = self._zoom = self._range = self._range_from = None
@@ -126,8 +117,8 @@ class HistoryBar(QWidget):
     @property
     def whole(self) -> Range:
         """From the first recorded time to the last, or to the present while recording continues."""
-        source, overview, last_ns = self._view.source, self.overview, self._end_ns
-        first_ns = source.first_ns if isinstance(source, Replay) else last_ns
+        replay, overview, last_ns = self._view.replay, self.overview, self._end_ns
+        first_ns = last_ns if replay is None else replay.first_ns
         if overview is not None:
             first_ns, last_ns = overview.first_ns, max(last_ns, overview.last_ns)
         return min(first_ns, last_ns - MIN_VIEW_NS), last_ns
@@ -163,10 +154,8 @@ class HistoryBar(QWidget):
     @property
     def _end_ns(self) -> int:
         """The present, or the end of an opened recording."""
-        source, recorder = self._view.source, self._recorder()
-        if isinstance(source, Replay):
-            return source.last_ns if recorder is None else recorder.now_ns()
-        return 0 if source is None else source.now_ns()
+        live, replay = self._view.live, self._view.replay
+        return live.now_ns() if live is not None else 0 if replay is None else replay.last_ns
 
     def refresh(self) -> None:
         """Draw what changed, and read the recording again if it is time."""
@@ -176,14 +165,12 @@ class HistoryBar(QWidget):
         shown = self.shown_range
         if self._is_due(shown):
             self._since_load.start()
-            recorder = self._recorder()
-            state = None if recorder is None else recorder.state
+            state = None if self._view.live is None else self._view.live.state
             # A replay moves in both directions.
             more_ns = (shown[1] - shown[0]) // 2 if self._view.is_replay else 0
             self._loaded_range = shown[0] - more_ns, shown[1] + more_ns
             self._loader.load(OverviewRequest(source.history, self._loaded_range, state))
         self._show_if_useful()
-        self.controls.refresh()
         shown, graphs = self.shown_range, self._graph_range()  # the file may have been read already
         positions: tuple[int, ...] = ()
         if self._view.is_replay or self._view.is_paused:
@@ -197,11 +184,6 @@ class HistoryBar(QWidget):
             self.setAccessibleDescription(self._describe(self._view.now_ns))
             self.update()
 
-    def _recorder(self) -> ClusterSource | None:
-        """The source that records into the shown file at present."""
-        source, live = self._view.source, self._live
-        return live if live is not None and source is not None and live.history == source.history else None
-
     def _is_due(self, shown: Range) -> bool:
         slack_ns = (shown[1] - shown[0]) // _PARTS
         is_missing = shown[0] < self._loaded_range[0] - slack_ns or (
@@ -214,7 +196,7 @@ class HistoryBar(QWidget):
             return self._since_load.elapsed() >= _MIN_RELOAD_MS
         grown_ms = (self._end_ns - overview.first_ns) // 1_000_000
         every_ms = min(max(_MIN_RELOAD_MS, grown_ms // _PARTS), _MAX_RELOAD_MS)
-        return self._recorder() is not None and self._since_load.elapsed() >= every_ms
+        return self._view.live is not None and self._since_load.elapsed() >= every_ms
 
     def _show_overview(self, loaded: OverviewResult) -> None:
         source = self._view.source
@@ -232,7 +214,7 @@ class HistoryBar(QWidget):
         at_ns = min(max(at_ns, first_ns), last_ns)
         if self._zoom is not None and not self._zoom[0] <= at_ns <= self._zoom[1]:
             self._set_scale(self.scale.moved(at_ns - sum(self._zoom) // 2, self.whole))
-        self.seek_requested.emit(at_ns)
+        self._view.navigator.seek(at_ns)
 
     def _set_range(self, chosen: Range | None) -> None:
         self._range = None if chosen is not None and chosen[1] - chosen[0] < MIN_SPAN_NS else chosen
@@ -260,7 +242,7 @@ class HistoryBar(QWidget):
             self._set_range(None)
         elif (incident := self._incident_at(event.position().x())) is not None:
             self._range_from, self._mark_x = None, event.position().x()
-            self._view.incident_requested.emit(incident)
+            self._view.navigator.open_incident(incident)
         else:
             self._range_from = None
             self._seek(at_ns)
@@ -269,7 +251,7 @@ class HistoryBar(QWidget):
         def distance_px(incident: Incident) -> float:
             return abs(self._left + self.scale.x_of(incident.since_ns) - x)
 
-        nearest = min(self.incidents(), key=distance_px, default=None)
+        nearest = min(self._incidents(), key=distance_px, default=None)
         return nearest if nearest is not None and distance_px(nearest) <= _REACH_PX else None
 
     def mouseMoveEvent(self, event: QMouseEvent) -> None:
@@ -358,27 +340,21 @@ class HistoryBar(QWidget):
 
     # Painting
 
-    def resizeEvent(self, event: QResizeEvent) -> None:
-        """Keep the controls in the gutter."""
-        super().resizeEvent(event)
-        self.controls.setGeometry(MARGIN - 8, 8, self._left - MARGIN + 8, 32)
-
     def paintEvent(self, _event: QPaintEvent) -> None:
         """Draw the gutter and the bars."""
         painter, view = QPainter(self), self._view
         theme, scale, left = view.theme, self.scale, self._left
         painter.setFont(ui_font(measures_for(self.window().width()).body))
         painter.setPen(theme.text_secondary)
-        if not view.is_replay:
-            length = QRectF(MARGIN, 0, left - MARGIN, HISTORY - 2)
-            painter.drawText(length, Qt.AlignmentFlag.AlignVCenter, age_text(scale.span_ns))
+        length = QRectF(MARGIN, 0, left - MARGIN, HISTORY - 2)
+        painter.drawText(length, Qt.AlignmentFlag.AlignVCenter, age_text(scale.span_ns))
         overview = self.overview
         painter.translate(left, 0)
         if overview is None:
             reason = "" if self._loaded is None else self._loaded.reason
             painter.drawText(QRectF(0, 0, scale.width_px, HISTORY), Qt.AlignmentFlag.AlignVCenter, reason)
             return
-        scene = HistoryScene(view, scale, overview, self.notes, self._graphs, self._range, self.incidents())
+        scene = HistoryScene(view, scale, overview, self.notes, self._graphs, self._range, self._incidents())
         paint_history(painter, scene)
         if self.hasFocus() and self.window().testAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange):
             painter.setPen(QPen(theme.accent, 2))
@@ -390,7 +366,7 @@ class HistoryBar(QWidget):
         self.setFocusPolicy(Qt.FocusPolicy.StrongFocus)
         self.setCursor(Qt.CursorShape.PointingHandCursor)
         self.setAccessibleName("History")
-        self.controls.setParent(self)
+        self._view.source_changed.connect(self._follow_source)
         self._loader.loaded.connect(self._show_overview)
         self._view.appearance_changed.connect(self.update)
         self._view.incident_changed.connect(self.update)

@@ -1,29 +1,34 @@
-"""Connects the history bar with the controllers for replays, bookmarks and saving."""
+"""Connects the history bar with bookmarks, and opens and saves recordings."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
+from typing import Final
 
-from PySide6.QtWidgets import QWidget
+from PySide6.QtWidgets import QDialog, QWidget
 
 from helios_desktop.core.journal.notes import Note
-from helios_desktop.core.monitor.cluster_source import ClusterSource
-from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.journal.paths import RECORDING_SUFFIX, SUFFIX
 from helios_desktop.core.system.tasks import Tasks
-from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history, needs_replay
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
 from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.history.notes_controller import NotesController
-from helios_desktop.qt.history.replay_controller import ReplayController
 from helios_desktop.qt.history.saving_dialogs import SaveController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.dialogs import FilesDialog, show_dialog
+
+_FILTERS: Final = (
+    f"Recordings and logs (*{RECORDING_SUFFIX} *.log *.log.* *.txt *.gz *.tgz *.xz *.tar *.zip)",
+    f"Recordings and local history (*{RECORDING_SUFFIX} *{SUFFIX})",
+    "All files (*)",
+)
 
 
 class HistoryController:
-    """The window places `history`. `close` this when the window's tasks are closed.
+    """The actions for recordings and bookmarks.
 
-    show:      is called with each replay that is to be shown; event_reached: with the event that it was moved to
-    selected:  returns the number of the selected event
-    saved:     is called with each recording that the user saved
+    selected: returns the number of the selected event
+    saved:    is called with each recording that the user saved
     """
 
     def __init__(
@@ -32,52 +37,27 @@ class HistoryController:
         window: QWidget,
         tasks: Tasks,
         view: ViewContext,
+        history: HistoryBar,
         *,
-        graph_range: Callable[[], tuple[int, int]],
-        show: Callable[[Replay], None],
-        event_reached: Callable[[int], None],
         selected: Callable[[], int | None],
         say: Callable[[str], None],
         saved: Callable[[Path], None],
     ) -> None:
-        self._selected = selected
-        self._view = view
-        self.history = HistoryBar(view, graph_range)
-        self.replay_controller = ReplayController(host, window, tasks, show=show, event_reached=event_reached, say=say)
-        self.notes_controller = NotesController(window, tasks, say=say, changed=self.history.reload, go=self.go_to_note)
-        self.saving = SaveController(window, tasks, say, saved, view.file_written.emit)
-        controls = self.history.controls
-        controls.play_toggled.connect(self.replay_controller.toggle_play)
-        controls.speed_chosen.connect(self.replay_controller.set_speed)
-        controls.stepped.connect(self.replay_controller.step)
-        self.history.seek_requested.connect(self.replay_controller.seek)
-        view.appearance_changed.connect(self._apply_appearance)
-        self._apply_appearance()
-
-    @property
-    def replay(self) -> Replay | None:
-        """The shown replay."""
-        return self.replay_controller.replay
-
-    def set_source(self, source: ClusterSource | None, live: ClusterSource | None) -> None:
-        """Follow this source. `live` continues behind a replay, and may be the same source."""
-        replay = source if isinstance(source, Replay) else None
-        self.replay_controller.set_source(replay, live)
-        self.history.show_source(live)
-        self.notes_controller.set_source(source, live)
-        self.saving.set_source(source, live)
-
-    def _apply_appearance(self) -> None:
-        for part in (self.notes_controller, self.saving):
-            part.set_time_style(self._view.times)
+        self._host, self._window, self._tasks, self._view, self.history = host, window, tasks, view, history
+        self._selected, self._say = selected, say
+        self._is_opening = False
+        self.notes_controller = NotesController(
+            window, tasks, view, say=say, changed=history.reload, go=self.go_to_note
+        )
+        self.saving = SaveController(window, tasks, view, say, saved)
 
     def create_actions(self) -> tuple[Action, ...]:
-        """Return the actions for recordings, replays and bookmarks."""
+        """Return the actions for recordings and bookmarks."""
         return (
             Action(
                 "recording.open",
                 "&Open a recording…",
-                self.replay_controller.ask,
+                self.open,
                 MenuSection.RECORDINGS,
                 "Ctrl+O",
                 synonyms="replay load history",
@@ -100,22 +80,6 @@ class HistoryController:
                 synonyms="postmortem html export",
             ),
             Action(
-                "replay.next",
-                "N&ext event of the replay",
-                lambda: self.replay_controller.step(True),
-                MenuSection.EVENTS,
-                "Alt+Right",
-                needs=needs_replay,
-            ),
-            Action(
-                "replay.previous",
-                "P&revious event of the replay",
-                lambda: self.replay_controller.step(False),
-                MenuSection.EVENTS,
-                "Alt+Left",
-                needs=needs_replay,
-            ),
-            Action(
                 "notes.bookmark",
                 "&Bookmark this…",
                 self._bookmark,
@@ -136,15 +100,33 @@ class HistoryController:
 
     def go_to_note(self, note: Note) -> None:
         """Go to the event or the time of a bookmark."""
-        if note.event is not None and self.replay is not None:
-            self.replay_controller.seek_event(note.event)
+        if note.event is not None and self._view.is_replay:
+            self._view.navigator.seek_event(note.event)
         else:
-            self.replay_controller.seek(note.at_ns)
+            self._view.navigator.seek(note.at_ns)
 
-    async def close(self) -> None:
-        """Close all files."""
-        self.history.close_files()
-        await self.replay_controller.close()
+    def open(self, *paths: Path) -> None:
+        """Open this recording, or these logs. Without any, ask for them."""
+        if not self._is_opening:
+            self._is_opening = True
+            self._tasks.start(self._open(paths))
+
+    async def _open(self, paths: Sequence[Path]) -> None:
+        try:
+            paths = paths or await self._ask_for_files()
+            if paths and (sentence := await self._host.open_recording(*paths)):
+                self._say(sentence)
+        finally:
+            self._is_opening = False
+
+    async def _ask_for_files(self) -> list[Path]:
+        dialog = FilesDialog(self._window, "Open a recording or logs")
+        dialog.setNameFilters(_FILTERS)
+        try:
+            is_accepted = await show_dialog(dialog) == QDialog.DialogCode.Accepted
+            return list(map(Path, dialog.selectedFiles())) if is_accepted else []
+        finally:
+            dialog.deleteLater()
 
     def _bookmark(self) -> None:
         if (story := self._view.story) is not None:

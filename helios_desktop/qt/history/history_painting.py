@@ -55,7 +55,7 @@ def paint_history(painter: QPainter, scene: HistoryScene) -> None:
         QLineF(x + 0.5, _BASELINE - height, x + 0.5, _BASELINE)
         for x, height in zip(columns.tolist(), np.maximum(2.0, heights[columns]).tolist(), strict=True)
     ]
-    has_position = scene.view.is_replay and not scene.view.is_past_incident
+    has_position = scene.view.has_position
     later = scale.x_of(scene.view.now_ns) if has_position else float(scale.width_px)
     for colour, begin, end in (
         (theme.mark, 0.0, later),

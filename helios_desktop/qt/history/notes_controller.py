@@ -25,6 +25,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.history.notes_dialog import NotesDialog, note_about
 from helios_desktop.qt.style.style_sheet import PAD
+from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import ModalDialog, bring_up, show_dialog
 from helios_desktop.qt.widgets.labels import make_label, make_note
 
@@ -113,6 +114,7 @@ class NotesController:
         self,
         window: QWidget,
         tasks: Tasks,
+        view: ViewContext,
         *,
         say: Callable[[str], None],
         changed: Callable[[], None],
@@ -122,35 +124,26 @@ class NotesController:
         self._tasks = tasks
         self._say = say
         self._changed = changed
-        self._source: ClusterSource | None = None
-        self._live: ClusterSource | None = None
-        self._style = TimeStyle.UTC
+        self._view = view
         self._asking: object | None = None
         self.list = NotesDialog(window)
         self.list.chosen.connect(go)
         self.list.edit_requested.connect(lambda note: self._start(partial(self._edit, note)))
         self.list.remove_requested.connect(lambda note: self._start(partial(self._remove, note)))
+        self.list.set_time_style(view.times)
+        view.appearance_changed.connect(lambda: self.list.set_time_style(view.times))
+        view.leaving_cluster.connect(self._follow_cluster)
 
     @property
     def _path(self) -> Path | None:
-        return None if self._source is None else self._source.history
+        return None if self._view.source is None else self._view.source.history
 
-    def set_source(self, source: ClusterSource | None, live: ClusterSource | None) -> None:
-        """Use the bookmarks of this source. `live` continues behind a replay, and may be the same source."""
-        before = self._path
-        self._source, self._live = source, live
-        path = self._path
-        if path != before:
-            self.list.show_notes((), {})
-        if path is None:
+    def _follow_cluster(self) -> None:
+        self.list.show_notes((), {})
+        if self._path is None:
             self.list.close()
-        elif path != before and self.list.isVisible():
-            self._tasks.start(self._load(path))
-
-    def set_time_style(self, style: TimeStyle) -> None:
-        """Use this format for times."""
-        self._style = style
-        self.list.set_time_style(style)
+        elif self.list.isVisible():
+            self._tasks.start(self._load(self._path))
 
     def bookmark(self, event: int | None, span: tuple[int, int] | None) -> None:
         """Ask for a text and save it for the event; without one for the range, and otherwise for the time."""
@@ -180,7 +173,7 @@ class NotesController:
                 self._asking = None
 
     async def _bookmark(self, number: int | None, span: tuple[int, int] | None) -> None:
-        source, path = self._source, self._path
+        source, path = self._view.source, self._path
         if source is None or path is None:
             self._say(_NOT_RECORDED)
             return
@@ -196,14 +189,14 @@ class NotesController:
         async def save(text: str) -> None:
             await self._save(path, new_note(text, time.time_ns(), at_ns, until_ns=until_ns, event=number))
 
-        await self._ask("Bookmark this", instant_about(at_ns, until_ns, summary_text, self._style), "", save)
+        await self._ask("Bookmark this", instant_about(at_ns, until_ns, summary_text, self._view.times), "", save)
 
     async def _edit(self, note: Note) -> None:
         path = self._path
         if path is None:
             return
-        at = date_time_text(note.at_ns, self._style, digits=9, with_zone=True)
-        about = f"{at}  {note_about(note, self.list.summaries, self._style)}"
+        at = date_time_text(note.at_ns, self._view.times, digits=9, with_zone=True)
+        about = f"{at}  {note_about(note, self.list.summaries, self._view.times)}"
 
         async def save(text: str) -> None:
             await self._save(path, replace(note, text=tidy_text(text), written_ns=time.time_ns()))
@@ -254,7 +247,8 @@ class NotesController:
 
     def _recorder(self, path: Path) -> Monitor | None:
         """Return the monitor that writes this file. Only it may add notes."""
-        return self._live if isinstance(self._live, Monitor) and self._live.history == path else None
+        live = self._view.live
+        return live if live is not None and live.history == path else None
 
     async def _find_event(self, source: ClusterSource, path: Path, number: int) -> tuple[int, str] | None:
         try:

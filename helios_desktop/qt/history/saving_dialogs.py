@@ -26,13 +26,13 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
 from helios_desktop.core.recordings.saving import Creator, save
 from helios_desktop.core.system.atomic_file import ExportCancelled, ExportError
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.core.system.threads import IsCancelled, Progress, run_with_progress
 from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.history.history_painting import Range
+from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.dialogs import add_row, make_form
 from helios_desktop.qt.widgets.labels import make_label, make_note
 from helios_desktop.qt.widgets.writing_dialog import Write, WritingDialog, WritingError, default_path, radio_rows
@@ -113,33 +113,22 @@ class SaveController:
     """Opens the dialogs.
 
     say:     shows an error if there is nothing to save
-    saved:   is called with a new recording; written: with the result of each dialog, see `WritingDialog`
+    saved:   is called with a new recording
     """
 
     def __init__(
         self,
         window: QWidget,
         tasks: Tasks,
+        view: ViewContext,
         say: Callable[[str], None],
         saved: Callable[[Path], None],
-        written: Callable[[str, Path], object],
     ) -> None:
-        self._written = written
         self._window = window
-        self._saved = saved
         self._tasks = tasks
+        self._view = view
         self._say = say
-        self._source: ClusterSource | None = None
-        self._live: ClusterSource | None = None
-        self._style = TimeStyle.UTC
-
-    def set_source(self, source: ClusterSource | None, live: ClusterSource | None) -> None:
-        """Save from this source. `live` continues behind a replay, and may be the same source."""
-        self._source, self._live = source, live
-
-    def set_time_style(self, style: TimeStyle) -> None:
-        """Use this format for times."""
-        self._style = style
+        self._saved = saved
 
     def save_recording(
         self, selected: Range | None, view: Range | None, story: IncidentStory | None
@@ -161,7 +150,7 @@ class SaveController:
             "One HTML page with the graphs, the evidence and what to do. It opens and prints in any browser.",
             REPORT_SUFFIX,
         )
-        return self._open(kind, partial(_report, zone_of(self._style), story), selected, view, story)
+        return self._open(kind, partial(_report, zone_of(self._view.times), story), selected, view, story)
 
     async def _save(self, source: Path, span: Span, path: Path, progress: Progress, is_cancelled: IsCancelled) -> str:
         sentence = await _save(source, span, path, progress, is_cancelled)
@@ -176,18 +165,18 @@ class SaveController:
         view: Range | None,
         story: IncidentStory | None,
     ) -> SaveDialog | None:
-        source = self._source
+        source = self._view.source
         history = None if source is None else source.history
         if source is None or history is None:
             self._say("Nothing to save: nothing is recorded for this cluster.")
             return None
-        opened = opened_recording(source, self._live)
+        opened = self._view.replay if self._view.is_file else None
         end_ns = source.now_ns() if opened is None else opened.last_ns
-        choices = time_span_options(end_ns, selected, view, self._style, is_opened=opened is not None, story=story)
+        choices = time_span_options(end_ns, selected, view, self._view.times, is_opened=opened is not None, story=story)
         path, write = default_path(source, kind.suffix), partial(write_from, history)
         dialog = SaveDialog(kind, choices, path, write, self._tasks, self._window)
         dialog.setAttribute(Qt.WidgetAttribute.WA_DeleteOnClose)
-        dialog.written.connect(self._written)
+        dialog.written.connect(self._view.file_written)
         dialog.open()
         return dialog
 

@@ -82,19 +82,11 @@ class EventDetails(DetailsPage):
         self._recorded_related: Sequence[RelatedEvent] = ()
         self._loading: asyncio.Task[None] | None = None
         self.followed.connect(self._follow_link)
-        self._source = view.source
-        view.source_changed.connect(self._forget)
 
     @property
     def shown(self) -> Event | None:
         """The event that is shown."""
         return self._event
-
-    def _forget(self) -> None:
-        """Show nothing of another cluster."""
-        if self._view.source is not self._source:
-            self._source = self._view.source
-            self.show_event(None)
 
     def show_event(self, number: int | None) -> None:
         """Show the event of this number; nothing if it is None or unknown."""

@@ -150,7 +150,7 @@ class IncidentDetails(DetailsPage):
     def _open_other(self, link: str) -> None:
         place, incidents = int(link.removeprefix("incident:")), self._view.state.open_incidents
         if place < len(incidents):
-            self._view.incident_requested.emit(incidents[place])
+            self._view.navigator.open_incident(incidents[place])
 
     # Connectivity
 

@@ -3,6 +3,7 @@
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
+from PySide6.QtCore import QObject, Signal
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.system.tasks import Tasks
@@ -15,12 +16,15 @@ if TYPE_CHECKING:
     from helios_desktop.qt.manage.settings_dialog import SettingsDialog
 
 
-class SettingsController:
+class SettingsController(QObject):
     """Creates the dialog when it is first needed.
 
     names_for: returns the possible keys of a setting that is a table, with their titles
     say:       shows the mistakes in the settings file; called with "" once they are corrected
     """
+
+    opening = Signal()
+    """The dialog is about to be shown."""
 
     def __init__(
         self,
@@ -30,6 +34,7 @@ class SettingsController:
         names_for: Callable[[tuple[str, ...]], Mapping[str, str]],
         say: Callable[[str], None],
     ) -> None:
+        super().__init__(window)
         self._settings = settings
         self._window = window
         self._tasks = tasks
@@ -39,8 +44,6 @@ class SettingsController:
         self._notification_note = make_note(kind="problem")
         self._notification_note.setParent(window)  # until the dialog takes it; without a parent it would be a window
         self._notification_note.hide()
-        self.notification_problem: Callable[[], str] = lambda: ""
-        """Returns why this desktop shows no notifications; "" if it does."""
         self.dialog: SettingsDialog | None = None
 
     def create_actions(self) -> tuple[Action, ...]:
@@ -74,6 +77,10 @@ class SettingsController:
                 ("alerts", "command"): AlertTest(self._settings, self._tasks),
             }
             self.dialog = SettingsDialog(self._settings, self._window, self._names_for, footers)
-        self._notification_note.setText(self.notification_problem())
-        self._notification_note.setVisible(bool(self._notification_note.text()))
+        self.opening.emit()
         bring_up(self.dialog)
+
+    def show_notification_problem(self, sentence: str) -> None:
+        """Say in the dialog why this desktop shows no notifications; "" if it does."""
+        self._notification_note.setText(sentence)
+        self._notification_note.setVisible(bool(sentence))

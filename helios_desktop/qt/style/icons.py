@@ -39,10 +39,6 @@ SHAPES: Final = {
     "pause": '<path d="M5.5 3V13M10.5 3V13" stroke="currentColor" stroke-width="1.5"/>',
     "stop": '<rect x="3.5" y="3.5" width="9" height="9" rx="1.5" fill="currentColor"/>',
     "play": '<path d="M4 2.5 13 8 4 13.5Z" fill="currentColor"/>',
-    "previous": '<path d="M13 3 6 8 13 13Z" fill="currentColor"/><path d="M4 3V13" stroke="currentColor" '
-    'stroke-width="1.5"/>',
-    "next": '<path d="M3 3 10 8 3 13Z" fill="currentColor"/><path d="M12 3V13" stroke="currentColor" '
-    'stroke-width="1.5"/>',
     "close": '<path d="M4 4 12 12M12 4 4 12" stroke="currentColor" stroke-width="1.2"/>',
     "copy": '<path d="M5.5 5.5H13.5V13.5H5.5ZM10.5 5.5V2.5H2.5V10.5H5.5" fill="none" stroke="currentColor" '
     'stroke-width="1.2" stroke-linejoin="round"/>',

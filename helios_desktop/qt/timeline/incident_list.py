@@ -256,7 +256,7 @@ class IncidentList(QTreeView):
             self.setExpanded(index, not self.isExpanded(index))
         elif incident is not None:
             self._select(index)
-            self._view.incident_requested.emit(incident)
+            self._view.navigator.open_incident(incident)
         elif index.isValid():
             self._choose(index)
 
@@ -306,7 +306,7 @@ class IncidentList(QTreeView):
         if event.key() in (Qt.Key.Key_Return, Qt.Key.Key_Enter, Qt.Key.Key_Space):
             model, index = self._incidents, self.currentIndex()
             if (incident := model.incident_at(index)) is not None:
-                self._view.incident_requested.emit(incident)
+                self._view.navigator.open_incident(incident)
             elif (number := model.number_at(index)) is not None:
                 self.inspect_requested.emit(number)
         elif event.matches(QKeySequence.StandardKey.Copy):

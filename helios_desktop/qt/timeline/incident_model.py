@@ -21,7 +21,7 @@ from helios_desktop.core.model.event_types import BEGIN_TYPES, Severity
 from helios_desktop.core.model.formatting import row_time_text
 from helios_desktop.core.model.incident import Incident
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.monitor.cluster_source import ClusterSource, opened_recording
+from helios_desktop.core.monitor.cluster_source import ClusterSource
 from helios_desktop.qt.event_rows import FAILURES, JournalWorker, OpenFile, Priority
 from helios_desktop.qt.timeline.change_search import ChangeSearch
 from helios_desktop.qt.timeline.changes import CHANGE_TYPES, ChangeIndex, ChangeKind
@@ -102,7 +102,7 @@ class IncidentModel(QAbstractItemModel):
     def show_source(self, source: ClusterSource | None) -> None:
         """Show the rows of another cluster, or of a replay of the same one."""
         live = self._view.live
-        if live is not None and live.recording is not None and source is not None and source.history == live.history:
+        if live is not None and live.recording is not None:
             source = live  # what happens while its past is shown belongs in the list, too
         path = None if source is None else source.history
         self._is_waiting = self._file is not None and self._file.path == path and bool(self.entries)
@@ -238,8 +238,7 @@ class IncidentModel(QAbstractItemModel):
         state, now_ns = view.state, view.now_ns
         if view.is_past_incident:
             # No time is shown, so only what the live cluster still has is said to last.
-            live = None if opened_recording(view.source, view.live) else view.live
-            state, now_ns = ClusterState() if live is None else live.state, self._today_ns
+            state, now_ns = ClusterState() if view.live is None else view.live.state, self._today_ns
         known = {entry.key: entry for entry in self._periods}
         incidents = list(incident_entries(listed, self._past.final_rows, state, known, now_ns))
         spans = ((span.since_ns, span.until_ns) for span in view.state.blind_spans)
@@ -424,7 +423,7 @@ class IncidentModel(QAbstractItemModel):
         if entry is None or index.internalId():
             line = self._line_at(index)
             return line and self._painted_line(line)
-        is_later = view.is_replay and not view.is_past_incident and entry.since_ns > view.now_ns
+        is_later = view.has_position and entry.since_ns > view.now_ns
         after = self.entries[index.row() + 1] if index.row() + 1 < len(self.entries) else None
         is_shown = view.incident is not None and entry.key == ("incident", view.incident.key)
         if not entry.earlier:
@@ -449,13 +448,12 @@ class IncidentModel(QAbstractItemModel):
     def _today_ns(self) -> int:
         """The time on whose day rows need no date: the present, also while the past of a live cluster is shown."""
         view = self._view
-        is_own_past = view.is_replay and opened_recording(view.source, view.live) is None
-        return view.live.now_ns() if is_own_past and view.live is not None else view.now_ns
+        return view.live.now_ns() if view.is_replay and view.live is not None else view.now_ns
 
     def _painted_line(self, line: ChangeLine) -> PaintedRow:
         view = self._view
         time = row_time_text(line.at_ns, self._today_ns, view.times, digits=int(line.is_exact))
-        is_later = view.is_replay and not view.is_past_incident and line.at_ns > view.now_ns
+        is_later = view.has_position and line.at_ns > view.now_ns
         return PaintedRow(time, "", QColor(), "", line.counted_text, is_inside=True, is_faint=is_later)
 
     def data(self, index: Index, role: int = Qt.ItemDataRole.DisplayRole) -> Any:

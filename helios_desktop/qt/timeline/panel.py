@@ -12,7 +12,6 @@ from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import count_text, row_time_text
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.style.measures import MARGIN, OUTDENT, measures_for
@@ -32,12 +31,11 @@ class TimelinePanel(QWidget):
     """The user selected an event: its number, which has 64 bits."""
     inspect_requested = Signal(object)
     """The user pressed Enter on an event, which the inspector should show."""
-    live_requested = Signal()
-    """The user wants to see the newest events."""
     pointed = Signal(object)
     """The time under the pointer, in nanoseconds since the epoch; None if there is none."""
 
-    def __init__(self, view: ViewContext, tasks: Tasks) -> None:
+    def __init__(self, view: ViewContext, tasks: Tasks, visible_ns: Callable[[], tuple[int, int] | None]) -> None:
+        """Create the panel. `visible_ns` returns the time range of the graphs, None if there is none."""
         super().__init__()
         self._view = view
         self._tasks = tasks
@@ -46,8 +44,7 @@ class TimelinePanel(QWidget):
         self.incident_list = IncidentList(view, self.incidents)
         self._range_ns: tuple[int, int] | None = None
         self._wanted: int | None = None  # the event to select as soon as it has a row
-        self.visible_ns: Callable[[], tuple[int, int] | None] = lambda: None
-        """The time range of the graphs, which *All messages* lists; None if there is none."""
+        self._visible_ns = visible_ns
         self._copier = EventCopier(view, self.incident_list, self.header.show_message)
         self._list_layout = QVBoxLayout()
         self._build()
@@ -98,8 +95,7 @@ class TimelinePanel(QWidget):
         self._range_ns = span_ns
         self._show_filter()
 
-    def set_instant(self, _at_ns: int | None) -> None:
-        """Follow the time that a replay shows."""
+    def _follow_replay(self) -> None:
         if self.incident_list.isVisible():
             self._update_rows()
 
@@ -157,7 +153,7 @@ class TimelinePanel(QWidget):
         is_cut = self.incidents.is_limited or self.incidents.is_searching
         name = f"The rows shown, only the newest {count_text(len(rows))}" if is_cut else "The rows shown"
         scopes = [ExportScope(name, self._filter(), rows, is_complete=not is_cut)]
-        visible = self.visible_ns()
+        visible = self._visible_ns()
         if visible is not None:
             scopes.append(self._period_scope("All events in the visible range", visible))
         if self.header.filter != EVERYTHING:
@@ -180,7 +176,7 @@ class TimelinePanel(QWidget):
             return typed
         if self._range_ns is not None:
             return replace(typed, since_ns=self._range_ns[0], until_ns=self._range_ns[1])
-        if self.header.tab is Tab.ALL and (visible := self.visible_ns()) is not None:
+        if self.header.tab is Tab.ALL and (visible := self._visible_ns()) is not None:
             # Whole seconds, so that a moving axis does not start a query per frame.
             since_ns, until_ns = (at_ns // NS * NS for at_ns in visible)
             return replace(typed, since_ns=since_ns, until_ns=until_ns + NS if self._view.is_replay else None)
@@ -240,7 +236,7 @@ class TimelinePanel(QWidget):
             return "No rows match the filter. Try All messages." if is_filtered else "Waiting for the first message."
         if self.incidents.total:
             return "No incidents match the filter."
-        if isinstance(source, Replay) and source.warnings:
+        if self._view.replay is not None and self._view.replay.warnings:
             return "No incidents, but the logs have warnings."
         if self._view.health.level is Health.UNKNOWN:
             return f"Unknown: no {self._view.state.server} has reported the state of the cluster."
@@ -258,7 +254,7 @@ class TimelinePanel(QWidget):
 
     def _show_newest(self) -> None:
         if self._view.is_paused:
-            self.live_requested.emit()
+            self._view.navigator.go_live()
         else:
             self._follow_present()
 
@@ -307,5 +303,6 @@ class TimelinePanel(QWidget):
         incidents.copy_requested.connect(self._copier.text)
         incidents.event_activated.connect(self.event_activated)
         incidents.inspect_requested.connect(self.inspect_requested)
-        self._view.present_requested.connect(self._follow_present)
+        self._view.navigator.present_requested.connect(self._follow_present)
+        self._view.navigator.moved.connect(self._follow_replay)
         self._view.appearance_changed.connect(incidents.viewport().update)

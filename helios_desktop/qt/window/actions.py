@@ -1,42 +1,84 @@
 """The actions of the window itself: pause, incidents, cluster health, full screen and quit."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from functools import partial
+from typing import Final
 
 from PySide6.QtCore import Qt
 from PySide6.QtWidgets import QWidget
 
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.system.portable import IS_MACOS
-from helios_desktop.qt.commands.actions import Action, ActionContext, MenuSection, needs_data, needs_demo
+from helios_desktop.qt.commands.actions import (
+    Action,
+    ActionContext,
+    MenuSection,
+    needs_connection,
+    needs_data,
+    needs_demo,
+    needs_live_cluster,
+)
+from helios_desktop.qt.shown import AllClusters, File, Live, Past, Paused, StartPage, live_of
 from helios_desktop.qt.timeline.header import Tab
+from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.panels import Panels
 
+_IN_FRONT: Final = {
+    StartPage: "this page",
+    AllClusters: "this page",
+    Live: "the cluster",
+    Paused: "the paused view",
+    Past: "the history",
+    File: "the recording",
+}
 
-def window_actions(
-    window: QWidget, panels: Panels, *, toggle_pause: Callable[[], None], go_live: Callable[[], None]
-) -> Iterator[Action]:
+
+def action_context(view: ViewContext) -> ActionContext:
+    """Return what decides which actions are available."""
+    source, monitor, shown = view.source, view.monitor, view.navigator.shown
+    return ActionContext(
+        is_watching=source is not None,
+        is_connected=monitor is not None,
+        has_history=source is not None and source.history is not None,
+        is_replay=view.is_replay,
+        has_live=live_of(shown) is not None,
+        in_front="" if shown == StartPage() else _IN_FRONT[type(shown)],
+        is_demo=view.demo is not None,
+        compares_data=monitor is not None and monitor.can_compare_data,
+    )
+
+
+def window_actions(window: QWidget, view: ViewContext, panels: Panels) -> Iterator[Action]:
     """Yield the actions that do not belong to one of the panels."""
+    navigator = view.navigator
     yield Action(
         "view.hold",
         "&Pause",
-        toggle_pause,
+        lambda: navigator.go_live() if isinstance(navigator.shown, Paused) else navigator.pause(),
         MenuSection.PAUSE,
         "Ctrl+P",
         "Pause the view. Recording continues.",
-        needs=needs_data,
-        dynamic_title=_pause_title,
+        needs=needs_connection,
+        is_on=lambda: view.is_paused,
         synonyms="freeze hold stop",
     )
     yield Action(
         "view.live",
         "Go &live",
-        go_live,
+        navigator.go_live,
         MenuSection.PAUSE,
         "Ctrl+L",
-        needs=needs_data,
-        dynamic_title=_live_title,
+        needs=needs_live_cluster,
         synonyms="resume unfreeze now",
+    )
+    yield Action(
+        "view.close",
+        "C&lose",
+        navigator.close,
+        MenuSection.CLOSE,
+        "Ctrl+W",
+        needs=lambda context: "" if context.in_front else "Nothing is open.",
+        dynamic_title=lambda context: f"C&lose {context.in_front}".strip(),
     )
     side = panels.side
     yield Action(
@@ -128,11 +170,3 @@ def _toggle_full_screen(window: QWidget) -> None:
 
 def _close(window: QWidget) -> None:
     window.close()
-
-
-def _pause_title(context: ActionContext) -> str:
-    return "&Play or pause" if context.is_replay else ""
-
-
-def _live_title(context: ActionContext) -> str:
-    return "C&lose the recording" if context.is_replay and not context.has_live else ""

@@ -17,8 +17,6 @@ from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plai
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.model.observation import Cause, Phase
 from helios_desktop.core.model.sentences import names_text
-from helios_desktop.core.monitor.monitor import Monitor
-from helios_desktop.core.recordings.replay import Replay
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
@@ -36,8 +34,8 @@ from helios_desktop.qt.wording.connection_text import (
 
 _ADDRESSES_PX: Final = 320
 _MAX_REMARKS_LENGTH: Final = 400
-_WRITTEN_MS: Final = 20_000
-"""How long a saved file is shown. It would hide a problem."""
+_CONFIRMATION_MS: Final = 20_000
+"""How long a confirmation is shown. It would hide a problem."""
 
 
 class Banner(QFrame):
@@ -55,11 +53,9 @@ class Banner(QFrame):
         super().__init__()
         self._view = view
         self._problems = ProblemTracker()
-        self.is_cluster_covered = False
-        """The window shows another page, on which a problem of this cluster would mislead."""
         self._notice = ""
-        self._written: tuple[str, Path] | None = None
-        self._written_timer = QTimer(self, singleShot=True, interval=_WRITTEN_MS)
+        self._confirmation: tuple[str, Path | None] | None = None
+        self._confirmation_timer = QTimer(self, singleShot=True, interval=_CONFIRMATION_MS)
         self._remarks: tuple[str, ...] = ()
         self._shown = ("", "")
         self._details = ""
@@ -78,7 +74,8 @@ class Banner(QFrame):
         self._buttons = (self.reconnect, self.sign_in, self.add, self.copy, self.open_file, self.dismiss)
         self._build()
         view.source_changed.connect(self._on_source_changed)
-        view.file_written.connect(self._on_written)
+        view.navigator.changed.connect(self.refresh)
+        view.file_written.connect(self.confirm)
         view.appearance_changed.connect(self.refresh)
 
     @property
@@ -88,7 +85,7 @@ class Banner(QFrame):
 
     def say(self, sentence: str) -> None:
         """Show a failure of the program until it is dismissed."""
-        self._notice, self._written = sentence, None
+        self._notice, self._confirmation = sentence, None
         self.refresh()
 
     def withdraw(self, sentence: str) -> None:
@@ -100,30 +97,27 @@ class Banner(QFrame):
         """Forget earlier connection problems, for example after a jump in a replay."""
         self._problems = ProblemTracker()
 
-    def _on_written(self, sentence: str, path: Path) -> None:
-        self._written = sentence, path
-        self._written_timer.start()
+    def confirm(self, sentence: str, path: Path | None = None) -> None:
+        """Show for a while what the user has done. `path` is a file that was saved."""
+        self._confirmation = sentence, path
+        self._confirmation_timer.start()
         self.refresh()
 
-    def _hide_written(self) -> None:
-        self._written = None
+    def _hide_confirmation(self) -> None:
+        self._confirmation = None
         self.refresh()
 
     def _open_written(self) -> None:
-        if self._written is not None:
-            _, path = self._written
+        if self._confirmation is not None and (path := self._confirmation[1]) is not None:
             if not QDesktopServices.openUrl(QUrl.fromLocalFile(str(path.absolute()))):
                 self._notice = f"Cannot open {path}: no program is set for this file type."
-            self._hide_written()
+            self._hide_confirmation()
 
     def _on_source_changed(self) -> None:
         self.reset_problems()
-        source = self._view.source
-        self._notice, self._written = "", None
-        self._remarks = (
-            () if source is None else source.remarks if isinstance(source, Replay) else source.config.remarks
-        )
-        self.refresh()
+        monitor, replay = self._view.monitor, self._view.replay
+        self._notice, self._confirmation = "", None
+        self._remarks = replay.remarks if replay else monitor.config.remarks if monitor else ()
 
     def refresh(self) -> None:
         """Update what has changed."""
@@ -133,14 +127,16 @@ class Banner(QFrame):
             self._set_aside = recording.set_aside
             self._notice = set_aside_text(recording.set_aside, had_earlier_format=recording.had_earlier_format)
         problem = self._find_problem()
-        if self._written is not None:
-            sentence, path = self._written
+        if self._confirmation is not None:
+            sentence, path = self._confirmation
             # Not every system has a program for recordings. They are in the list of recent ones instead.
-            offered = (self.dismiss,) if path.suffix == RECORDING_SUFFIX else (self.open_file, self.dismiss)
+            offered = (
+                (self.dismiss,) if path is None or path.suffix == RECORDING_SUFFIX else (self.open_file, self.dismiss)
+            )
             self._show(Health.HEALTHY, "", sentence, *offered)
         elif self._notice:
             self._show(Health.CRITICAL, self._notice, "", self.dismiss)
-        elif self.is_cluster_covered:
+        elif self._view.is_covered:  # a problem of the cluster would mislead on another page
             self.hide()
         elif self._remarks and problem is None:
             self._show_remarks()
@@ -178,7 +174,7 @@ class Banner(QFrame):
 
     def _show_problem(self, problem: ConnectionProblem) -> None:
         observer = problem.observer
-        needs_login, can_act = needs_sign_in(observer), isinstance(self._view.source, Monitor)
+        needs_login, can_act = needs_sign_in(observer), self._view.monitor is not None
         offered = []
         # An open connection cannot be opened again, and after too many logins only waiting helps.
         if (
@@ -195,8 +191,8 @@ class Banner(QFrame):
 
     def _ask_for_gateways(self) -> bool:
         """Ask for the other gateways if a single one reports, and only about its own node."""
-        view, source = self._view, self._view.source
-        if not isinstance(source, Monitor) or len(source.config.addresses) > 1:
+        view, source = self._view, self._view.monitor
+        if source is None or len(source.config.addresses) > 1:
             return False
         only = next(
             (observer for observer in active_observers(view.state) if observer.node and not observer.is_simulated), None
@@ -234,8 +230,8 @@ class Banner(QFrame):
         self.show()
 
     def _dismiss(self) -> None:
-        if self._written is not None:
-            self._hide_written()
+        if self._confirmation is not None:
+            self._hide_confirmation()
             return
         if not self.addresses.isHidden():
             self._dismissed.add(self._only_gateway)
@@ -258,7 +254,7 @@ class Banner(QFrame):
         self.addresses.setMinimumWidth(_ADDRESSES_PX)
         self.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(plain_numbers(self._details)))
         self.open_file.clicked.connect(self._open_written)
-        self._written_timer.timeout.connect(self._hide_written)
+        self._confirmation_timer.timeout.connect(self._hide_confirmation)
         self.dismiss.clicked.connect(self._dismiss)
         row = QHBoxLayout(self)
         row.setContentsMargins(MARGIN, 5, MARGIN, 4)

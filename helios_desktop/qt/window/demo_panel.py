@@ -59,7 +59,7 @@ class DemoPanel(QWidget):
         super().__init__()
         self._view = view
         self._tasks = tasks
-        self._demo: DemoAccess | None = None
+        view.source_changed.connect(self._follow_source)
         self._node = ""
         self._since_ns: dict[tuple[str, str], int] = {}
         """When each fault began, by its id and node."""
@@ -80,10 +80,11 @@ class DemoPanel(QWidget):
         self.leader.clicked.connect(self._stop_or_start)
         self._build()
 
-    def show_demo(self, demo: DemoAccess | None) -> None:
-        """Control this demo cluster. Its active faults are remembered until another one is shown."""
-        if demo is not None and demo is not self._demo:
-            self._demo, self._speed = demo, _SPEEDS[0]
+    def _follow_source(self) -> None:
+        """Remember the active faults of a demo cluster until another one is shown."""
+        demo = self._view.demo
+        if demo is not None and demo.url != self.address.text():
+            self._speed = _SPEEDS[0]
             self._since_ns.clear()
             show_text(self.address, demo.url)
         show_text(self.error, "")
@@ -187,8 +188,8 @@ class DemoPanel(QWidget):
     def _send(
         self, commands: Sequence[Command], done: Callable[[], object] = lambda: None, *, is_strict: bool = True
     ) -> None:
-        if self._demo is not None:
-            self._tasks.start(self._send_all(self._demo, commands, done, is_strict=is_strict))
+        if self._view.demo is not None:
+            self._tasks.start(self._send_all(self._view.demo, commands, done, is_strict=is_strict))
 
     async def _send_all(
         self, demo: DemoAccess, commands: Sequence[Command], done: Callable[[], object], *, is_strict: bool
@@ -199,15 +200,15 @@ class DemoPanel(QWidget):
             if error is not None and (is_strict or not number):
                 break
             error = None
-        if demo is self._demo:
+        if demo is self._view.demo:
             if error is None:
                 done()
             show_text(self.error, error or "")
             self.refresh()
 
     def _copy(self, what: str) -> None:
-        if self._demo is not None:
-            QGuiApplication.clipboard().setText(getattr(self._demo, what))
+        if self._view.demo is not None:
+            QGuiApplication.clipboard().setText(getattr(self._view.demo, what))
 
     # Layout
 

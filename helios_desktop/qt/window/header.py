@@ -13,13 +13,12 @@ from helios_desktop.core.cluster.ingest.subscriptions import off_since_ns
 from helios_desktop.core.cluster.state import ClusterState, assess
 from helios_desktop.core.model.formatting import age_text, date_text, length_text, time_text
 from helios_desktop.core.model.health import ClusterHealth, Health
-from helios_desktop.core.model.observation import RECEIVING, Phase
+from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import plural
 from helios_desktop.core.model.short_names import short_names
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
-from helios_desktop.core.monitor.cluster_source import ClusterSource, environment_of, opened_recording
-from helios_desktop.core.recordings.replay import Replay
+from helios_desktop.core.monitor.cluster_source import environment_of
 from helios_desktop.core.sources.net.tls import NOT_VERIFIED, NOT_VERIFIED_ADVICE
 from helios_desktop.qt.commands.commands import SEARCH_KEYS, shown_keys
 from helios_desktop.qt.style.icons import LEVEL_SYMBOLS
@@ -60,8 +59,14 @@ class Header(QFrame):
     reconnect_requested = Signal()
     sign_in_requested = Signal()
 
-    def __init__(self, view: ViewContext) -> None:
+    def __init__(self, view: ViewContext, is_explained: Callable[[], bool], is_zoomed: Callable[[], bool]) -> None:
+        """Create the header.
+
+        is_explained: returns whether the page that *Why?* opens is already shown
+        is_zoomed:    returns whether the graphs show a time range that does not follow the present
+        """
         super().__init__()
+        self._is_explained, self._is_zoomed = is_explained, is_zoomed
         self._view = view
         self._problems = ProblemTracker()
         self.headline = Headline("", "", "")
@@ -76,7 +81,6 @@ class Header(QFrame):
         self.domain = ElidedLabel("")
         """The domain that the names of the members leave out. It only gets the room that is left."""
         self._demo_buttons: tuple[FlatButton, ...] = ()
-        self._is_demo = False
         self.time = FlatButton()
         """Shows the time of a pause or a replay."""
         self.live = FlatButton()
@@ -90,15 +94,11 @@ class Header(QFrame):
         self.why = FlatButton("Why?")
         self.reconnect = FlatButton("Reconnect now")
         self.sign_in = FlatButton("Sign in")
-        self.is_explained: Callable[[], bool] = lambda: False
-        """Returns whether the page that *Why?* opens is already shown."""
-        self.is_zoomed: Callable[[], bool] = lambda: False
-        """Returns whether the graphs show a time range that does not follow the present."""
         self._actions = (self.turn_on, self.wait, self.why, self.reconnect, self.sign_in)
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.appearance_changed.connect(self.refresh)
-        view.paused.connect(self.refresh)
+        view.navigator.changed.connect(self.refresh)
         view.incident_changed.connect(self._on_incident_changed)
 
     def add_demo_buttons(self, other: FlatButton, main: FlatButton) -> None:
@@ -110,14 +110,8 @@ class Header(QFrame):
             button.set_font_size(BODY, QFont.Weight.Medium)
         main.setFixedWidth(scaled(_DEMO_BUTTON_PX))
 
-    def show_demo_buttons(self, *, is_shown: bool) -> None:
-        """Show or hide the buttons of the demo."""
-        self._is_demo = is_shown
-        self.refresh()
-
     def _on_source_changed(self) -> None:
         self._problems = ProblemTracker()
-        self.refresh()
 
     def _on_incident_changed(self) -> None:
         self._fit_height()
@@ -141,20 +135,26 @@ class Header(QFrame):
         return self._view.is_replay or self._view.is_past_incident
 
     @property
-    def follows_present(self) -> bool:
+    def _follows_present(self) -> bool:
         """Whether the button `pause` pauses. Otherwise it leads back to the present."""
-        return not (self._is_past or self._view.is_paused or self.is_zoomed())
+        return not (self._is_past or self._view.is_paused or self._is_zoomed())
 
     @property
-    def _own_live(self) -> ClusterSource | None:
-        """The live cluster whose past is shown. An opened recording can be of another one."""
-        return None if opened_recording(self._view.source, self._view.live) else self._view.live
+    def _is_disconnected(self) -> bool:
+        monitor = self._view.monitor
+        causes = (
+            set()
+            if monitor is None
+            else {
+                (observer.connection.phase, observer.connection.cause) for observer in monitor.state.observers.values()
+            }
+        )
+        return causes == {(Phase.CLOSED, Cause.ASKED)}
 
     @property
     def _present(self) -> ClusterHealth | None:
         """The health of the live cluster while the user looks at its past; otherwise None."""
-        view = self._view
-        live = self._own_live if self._is_past else view.source if view.is_paused else None
+        live = self._view.live if self._is_past or self._view.is_paused else None
         return None if live is None else assess(live.state, live.now_ns())
 
     def refresh(self) -> None:
@@ -167,12 +167,14 @@ class Header(QFrame):
         health, now_ns = view.health, view.now_ns
         problem = self._problems.update(active_observers(view.state), now_ns)
         headline = Headline("", "", "") if view.is_past_incident else headline_of(view.state, health, problem, now_ns)
-        if headline.text == NO_FAULT_LOGGED and isinstance(source, Replay) and source.warnings:
+        if headline.text == NO_FAULT_LOGGED and view.replay is not None and view.replay.warnings:
             headline = headline._replace(text="No incident at this time, but the logs have warnings", duration="")
+        if self._is_disconnected and not view.is_paused:
+            headline = Headline("Disconnected", "", "You closed the connection. The cluster is not monitored.")
         if view.is_paused and not self._is_past:  # an old verdict must not look current
             headline = headline._replace(duration=f"at {time_text(now_ns, view.times)}, paused")
         level = Health.HEALTHY if health.is_partial else health.level  # a single gateway is no reason for alarm
-        self._level = level
+        self._level = level = Health.UNKNOWN if self._is_disconnected else level
         self.heading.display(headline, self._band, "" if level is Health.HEALTHY else LEVEL_SYMBOLS[level])
         if headline != self.headline:
             self.headline = headline
@@ -199,7 +201,7 @@ class Header(QFrame):
         self.time.setVisible(self._is_past or view.is_paused)
         # With an incident, it is above the lanes.
         self.domain.show_line(view.names.label if is_wide and view.story is None else "")
-        self.pause.setAccessibleName("Pause the view" if self.follows_present else "")
+        self.pause.setAccessibleName("Pause the view" if self._follows_present else "")
         if view.story is not None and view.is_past_incident:
             self._show_past_incident(view.story, environment, is_wide=self.width() >= scaled(_DATE_FROM_PX))
         elif view.is_replay:
@@ -207,7 +209,7 @@ class Header(QFrame):
             # In a small window, the health of the live cluster needs the room of the date.
             has_date = self.width() >= scaled(_DATE_FROM_PX)
             self.time.show_parts(f"{date_text(view.now_ns, view.times)} {at}" if has_date else at, "")
-            self.pause.show_parts(self._view.wording.close if self._own_live is None else "Go live", "")
+            self.pause.show_parts(self._view.wording.close if view.live is None else "Go live", "")
             self.badge.show_text("REPLAY", view.theme.on_accent, view.theme.accent_fill)
         elif view.is_paused:
             at = time_text(view.now_ns, view.times, digits=3, with_zone=True)
@@ -218,7 +220,7 @@ class Header(QFrame):
             is_live = connections.level is Health.HEALTHY
             text = connections.live_text or connections.text
             self.live.show_parts(text, "dot" if is_live else "dot_outline", source.state.not_understood_text)
-            self.pause.show_parts(*(("Reset zoom", "") if self.is_zoomed() else ("Pause", "pause")))
+            self.pause.show_parts(*(("Reset zoom", "") if self._is_zoomed() else ("Pause", "pause")))
         present = self._present
         if present is not None or self._is_past:
             self.live.show_parts("" if present is None else f"Now: {view.names.shorten(present.headline)}", "")
@@ -243,7 +245,7 @@ class Header(QFrame):
 
     def _show_past_incident(self, story: IncidentStory, environment: str, *, is_wide: bool) -> None:
         view = self._view
-        live = self._own_live
+        live = view.live
         when = view.wording.in_recording if live is None else _ago_text(live.now_ns() - story.span_ns[1])
         self.time.show_parts(f"Past incident{'' if live is None else ','} {when}" if is_wide else when, "")
         self.pause.show_parts(
@@ -253,7 +255,8 @@ class Header(QFrame):
 
     def _show_actions(self, health: ClusterHealth, problem: ConnectionProblem | None) -> None:
         is_live = not self._view.is_replay
-        is_lost = problem is not None and health.level is Health.UNKNOWN and is_live
+        is_lost = self._is_disconnected or (problem is not None and health.level is Health.UNKNOWN and is_live)
+        self.reconnect.setText("Connect" if self._is_disconnected else "Reconnect now")
         needs_login = is_lost and problem is not None and needs_sign_in(problem.observer)
         is_wrong = health.level in _WRONG
         wait = "" if problem is None or not is_lost else _wait_text(problem, self._view.now_ns)
@@ -263,10 +266,10 @@ class Header(QFrame):
         for button, is_offered in (
             (self.turn_on, is_off),
             (self.wait, bool(wait)),
-            (self.why, (is_wrong or is_unexplained) and not self.is_explained()),
+            (self.why, (is_wrong or is_unexplained) and not self._is_explained()),
             (self.reconnect, is_lost and not needs_login),
             (self.sign_in, needs_login),
-            *((button, self._is_demo) for button in self._demo_buttons),
+            *((button, self._view.demo is not None) for button in self._demo_buttons),
         ):
             button.setVisible(is_offered and not self._view.is_past_incident)
 
@@ -341,6 +344,8 @@ class Header(QFrame):
             text.setEnabled(False)
         self.search.setAccessibleName("Search")
         self.turn_on.clicked.connect(lambda: self._view.subscribe({Topic.STATUS}))
+        navigator = self._view.navigator
+        self.pause.clicked.connect(lambda: navigator.pause() if self._follows_present else navigator.go_live())
         self.why.clicked.connect(self.why_requested)
         self.reconnect.clicked.connect(self.reconnect_requested)
         self.sign_in.clicked.connect(self.sign_in_requested)

@@ -45,9 +45,8 @@ class NodeTiles(QWidget):
         self._grid.setHorizontalSpacing(_GAP)
         self._grid.setVerticalSpacing(_GAP // 2)
         self.setAccessibleName("Nodes")
-        view.source_changed.connect(self.refresh)
         view.appearance_changed.connect(self.refresh)
-        view.paused.connect(self.refresh)
+        view.navigator.changed.connect(self.refresh)
         view.node_changed.connect(self.refresh)
 
     def refresh(self) -> None:

@@ -6,7 +6,6 @@ from PySide6.QtCore import QEvent, QObject, QSettings, Qt, Signal
 from PySide6.QtGui import QResizeEvent
 from PySide6.QtWidgets import QBoxLayout, QHBoxLayout, QSplitter, QVBoxLayout, QWidget
 
-from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.system.tasks import Tasks
@@ -15,11 +14,13 @@ from helios_desktop.qt.graphs.actions import GraphActions
 from helios_desktop.qt.graphs.graph_list import GraphList, graph_menu
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeMenu
+from helios_desktop.qt.history.history_bar import HistoryBar
 from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.inspector.incident_details import IncidentDetails
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from helios_desktop.qt.pacer import Pacer
 from helios_desktop.qt.style.measures import MARGIN, WIDE_PX, measures_for
+from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
@@ -42,8 +43,6 @@ _SPLIT: Final = "splitter"
 class Panels(QWidget):
     """The window places `header` and `banner` above this page. `selected` is the number of the selected event."""
 
-    seek_requested = Signal(object)
-    """The user selected the event with this number. A replay jumps to its time."""
     why_requested = Signal()
     """The user asked why the cluster is as it is, or for the panel of the past incident."""
 
@@ -52,7 +51,7 @@ class Panels(QWidget):
         self._view = view
         self._settings = settings
         self.selected: int | None = None
-        self.header = Header(view)
+        self.header = Header(view, lambda: self.side.is_open("why"), lambda: self.charts.range.selected is not None)
         self.banner = Banner(view)
         self.nodes = NodeTiles(view)
         self.title = IncidentTitle(view)
@@ -60,7 +59,8 @@ class Panels(QWidget):
         self.node = NodeDetails(view, tasks)
         self.charts = GraphsPanel(view, settings)
         self.graph_actions = GraphActions(self.charts)
-        self.timeline = TimelinePanel(view, tasks)
+        self.timeline = TimelinePanel(view, tasks, self.charts.visible_ns)
+        self.history = HistoryBar(view, self.charts.visible_ns, self.timeline.incidents.known)
         self.warnings = WarningsTable(view)
         self.graph_list = GraphList(self.charts)
         self.inspector = EventDetails(view, tasks, self.timeline.incidents.read)
@@ -72,21 +72,19 @@ class Panels(QWidget):
         self.splitter = QSplitter(handleWidth=_HANDLE_PX, childrenCollapsible=False)
         self._graphs_pane, self._lists_pane = QWidget(), QWidget()
         self._column, self._lists = QVBoxLayout(self._main), QHBoxLayout(self._lists_pane)
-        self._history: QWidget | None = None
         self._is_wide: bool | None = None
         self._build()
         self._connect_signals()
 
-    def show_monitor(self, demo: DemoAccess | None, selected: int | None) -> None:
-        """Show the source of the view, with this event selected."""
-        self.selected = selected
-        self.demo.show_demo(demo)
-        self.header.show_demo_buttons(is_shown=demo is not None)
-        if demo is None and self.side.is_open("demo"):
+    def _show_source(self) -> None:
+        """Keep the selection between a cluster and its past, whose events have the numbers of the journal."""
+        source = self._view.source
+        if source is None or source.history is None:
+            self.selected = None
+        if self._view.demo is None and self.side.is_open("demo"):
             self.side.hide()
-        self.timeline.show_source(selected)
-        if selected is not None:
-            self.inspector.show_event(selected)
+        self.timeline.show_source(self.selected)
+        self.inspector.show_event(self.selected)
 
     def add_to_pacer(self, pacer: Pacer) -> None:
         """Register the panels with the pacer."""
@@ -96,6 +94,8 @@ class Panels(QWidget):
         pacer.add(self.demo.leader, self.demo.refresh_leader)
         for panel in (self.nodes, self.charts, self.timeline, self.side):
             pacer.add(panel, panel.refresh)
+        # The history bar decides whether it is shown, and reads the bookmarks also while it is hidden.
+        pacer.add(self, self.history.refresh)
 
     def choose(self, number: int, *, also_in_timeline: bool = True) -> None:
         """Select this event everywhere."""
@@ -116,7 +116,7 @@ class Panels(QWidget):
 
     def _request_seek(self, number: int) -> None:
         if not self._view.is_past_incident:  # it is a period, and stays while the user reads its events
-            self.seek_requested.emit(number)
+            self._view.navigator.seek_event(number)
 
     def _inspect(self, number: int) -> None:
         self._seek_listed(number)
@@ -161,6 +161,7 @@ class Panels(QWidget):
         """Close the files from which events are read."""
         self.timeline.close_files()
         self.charts.close_files()
+        self.history.close_files()
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Share the height."""
@@ -172,13 +173,7 @@ class Panels(QWidget):
         """The parts of the page in reading order."""
         lists = (self.timeline, self.warnings, self.graph_list)
         middle = (*lists, self.charts) if self._is_wide else (self.charts, *lists)
-        history = () if self._history is None else (self._history,)
-        return (self.nodes, *middle, *history, self.side)
-
-    def add_history(self, history: QWidget) -> None:
-        """Show the history of the recording at the bottom."""
-        self._history = history
-        self._column.addWidget(history)
+        return (self.nodes, *middle, self.history, self.side)
 
     def _arrange(self, *, is_wide: bool) -> None:
         """Put the timeline beside the graphs, or below them."""
@@ -251,7 +246,11 @@ class Panels(QWidget):
         elif self.side.is_open("node"):
             self.side.hide()
 
+    def _deselect(self) -> None:
+        self.selected = None
+
     def _clear_selection(self) -> None:
+        self.selected = None
         self.timeline.header.choose(EventFilter())
         self.timeline.show_range(None)
         if self.side.is_open("inspector"):
@@ -266,8 +265,6 @@ class Panels(QWidget):
         for key, page in (("why", self.why), ("node", self.node), ("inspector", self.inspector), ("demo", self.demo)):
             self.side.add(key, page)
         self.header.add_demo_buttons(self.faults, self.demo.leader)
-        self.header.is_explained = lambda: self.side.is_open("why")
-        self.header.is_zoomed = lambda: self.charts.range.selected is not None
         column = self._column
         column.setContentsMargins(0, 10, 0, 0)
         column.setSpacing(0)
@@ -291,6 +288,7 @@ class Panels(QWidget):
             self.splitter.addWidget(pane)
         self._arrange(is_wide=False)
         column.addWidget(self.splitter, 1)
+        column.addWidget(self.history)
         row = QHBoxLayout(self)
         row.setContentsMargins(0, 0, 0, 0)
         row.addWidget(self.side.splitter)
@@ -304,6 +302,10 @@ class Panels(QWidget):
         self.timeline.header.more_graphs.clicked.connect(self._open_graph_menu)
         view.incident_changed.connect(self._show_incident)
         view.leaving_cluster.connect(self._clear_selection)
+        view.source_changed.connect(self._show_source)
+        view.navigator.incident_opened.connect(self._deselect)  # the replay of the incident would select it again
+        view.navigator.worst_opened.connect(lambda: self.timeline.header.choose_tab(Tab.INCIDENTS))
+        view.navigator.event_reached.connect(self.choose)
         self.nodes.height_changed.connect(self._share_height)
         self.side.closed.connect(self._side_closed)
         self.faults.clicked.connect(lambda: self.side.toggle("demo"))
@@ -320,6 +322,5 @@ class Panels(QWidget):
         self.inspector.event_activated.connect(self.seek)
         self.timeline.event_activated.connect(self._seek_listed)
         self.timeline.inspect_requested.connect(self._inspect)
-        self.timeline.visible_ns = self.charts.visible_ns
         self.timeline.pointed.connect(self.charts.point)
         self.charts.pointed.connect(self.timeline.point)

@@ -17,9 +17,10 @@ from helios_desktop.core.system.threads import in_thread
 from helios_desktop.qt.clusters.saved_clusters import add_recording
 from helios_desktop.qt.commands.actions import Action, MenuSection
 from helios_desktop.qt.connect.connect_controller import ConnectController
-from helios_desktop.qt.history.replay_controller import ReplayController
+from helios_desktop.qt.history.history_controller import HistoryController
 from helios_desktop.qt.host import AppInterface
 from helios_desktop.qt.manage.settings_controller import SettingsController
+from helios_desktop.qt.shown import File
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.start_page import StartPage
 
@@ -49,12 +50,14 @@ class StartController:
         self._waiting = host.waiting
         self._trash = Trash(host.saved_clusters, host.secrets)
         self._example: tempfile.TemporaryDirectory[str] | None = None
+        self._view = view
         self.page = StartPage(view, settings, tasks, host.journal_of)
+        view.source_changed.connect(self._list_source)
 
     def connect_signals(
         self,
         connect_controller: ConnectController,
-        replay_controller: ReplayController,
+        history_controller: HistoryController,
         settings_controller: SettingsController,
     ) -> None:
         """Connect the signals of the page to these controllers."""
@@ -68,8 +71,8 @@ class StartController:
         page.remove_requested.connect(lambda saved_cluster: self._change(partial(self._trash.remove, saved_cluster)))
         page.undo.clicked.connect(lambda: self._change(self._trash.undo))
         page.discard_requested.connect(self._discard)
-        page.recording_requested.connect(replay_controller.ask)
-        page.file_requested.connect(replay_controller.open)
+        page.recording_requested.connect(history_controller.open)
+        page.file_requested.connect(history_controller.open)
         page.example_requested.connect(self._show_example)
         page.settings.clicked.connect(settings_controller.show_settings)
 
@@ -90,6 +93,14 @@ class StartController:
         )
         if self._host.waiting != self._waiting:
             self._list_saved_clusters()
+
+    def _list_source(self) -> None:
+        shown, monitor = self._view.navigator.shown, self._view.monitor
+        if isinstance(shown, File) and shown.path is not None:
+            self.add_recording(shown.path)
+        elif self._view.demo is not None and monitor is not None and monitor.history is not None:
+            self.add_recording(monitor.history)  # the next start of the demo is another cluster
+        self._list_saved_clusters()
 
     def add_recording(self, path: Path) -> None:
         """List this recording, unless it is the example."""

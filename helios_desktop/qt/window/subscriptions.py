@@ -207,8 +207,8 @@ class SubscriptionsButton(FlatButton):
     @property
     def monitor(self) -> Monitor | None:
         """The shown cluster, if it is live and has topics."""
-        source = self._view.source
-        if not isinstance(source, Monitor):
+        source = self._view.monitor
+        if source is None:
             return None
         observers = source.state.observers.values()
         return source if observers and all(observer.capabilities.has_topics for observer in observers) else None

@@ -76,7 +76,7 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: D
     wait(5, live)
     assert window.windowTitle() == "(1) Staging [DEMO] · Helios"
     desk.telling.tray.message_clicked.emit((opened, "incident", "health"))
-    assert window.live is live.monitor
+    assert window.view.live is live.monitor
     assert window.view.incident == live.monitor.state.open_incidents[0]
     assert window.panels.side.is_open("why")
     recover(live)
@@ -129,7 +129,7 @@ async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) 
     window, host = desk.host.window, desk.host
     host.show(desk.open(story))
     replay = await open_replay(path, story.monitor.config, story.now_ns - 25 * NS)
-    window.show_replay(replay)
+    window.view.navigator.open_file(replay)
     led = replay.state.health.leader
     await replay.seek(story.now_ns - 18 * NS)
     assert (led, replay.state.health.leader) == ("node1", "node2")

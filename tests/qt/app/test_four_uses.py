@@ -7,9 +7,7 @@ from pathlib import Path
 from typing import TypeVar
 
 import pytest
-from PySide6.QtCore import Qt
-from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QDialog, QWidget
+from PySide6.QtWidgets import QDialog
 
 from helios_desktop.core.export.events_file import Format
 from helios_desktop.core.model.topics import Topic
@@ -22,15 +20,11 @@ from helios_desktop.qt.window.subscriptions import TopicSwitch
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.guide_server import EXAMPLES, PASSWORD, TIMESTAMP, USERNAME, GuideServer, guide_server
 from tests.qt.recordings import Until
+from tests.qt.user import choose, click, fill, press
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
 D = TypeVar("D", bound=QDialog)
-
-
-def click(widget: QWidget) -> None:
-    assert widget.isVisible()
-    QTest.mouseClick(widget, Qt.MouseButton.LeftButton)
 
 
 def plain(text: str) -> str:
@@ -65,8 +59,7 @@ async def guide(host: WindowHost, until: Until) -> AsyncIterator[GuideServer]:
         dialog = await opened(window, ConnectDialog, until)
         form = dialog.form
         for field, text in ((form.address, server.url), (form.username, USERNAME), (form.password, PASSWORD)):
-            field.clear()
-            QTest.keyClicks(field, text)
+            fill(field, text)
         click(dialog.accept_button)
         await until(lambda: window.panels.header.headline.text == "node1 is leader in term 5")
         yield server
@@ -84,7 +77,7 @@ async def test_launch_offers_the_demo_and_a_connection(host: WindowHost, until: 
     await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
     assert window.start_page.demo.isVisible()
     assert window.start_page.connect_.isVisible()
-    window.commands["program.quit"].trigger()
+    press(window, "Ctrl+Q")
     await window.wait_closed()
 
 
@@ -185,7 +178,8 @@ async def test_export_has_each_field_of_each_message(
 
 async def test_disconnect_closes_the_socket_until_reconnect(guide: GuideServer, host: WindowHost, until: Until) -> None:
     window = host.window
-    window.commands["cluster.disconnect"].trigger()
+    choose(window, "Cluster", "Disconnect")
     await until(lambda: not guide.sockets)
-    window.commands["cluster.reconnect"].trigger()
+    await until(lambda: window.panels.header.headline.text == "Disconnected")
+    click(window.panels.header.reconnect)
     await until(lambda: len(guide.sockets) == 1)

@@ -18,8 +18,9 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.window.header import headline_of
 from helios_desktop.qt.wording.connection_text import ProblemTracker
 from tests.guide_server import EXAMPLES, PASSWORD, USERNAME, GuideServer, guide_server, message_text
-from tests.qt.app.test_four_uses import click, opened, plain, timeline
+from tests.qt.app.test_four_uses import opened, plain, timeline
 from tests.qt.recordings import Until
+from tests.qt.user import click
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 LOGIN = Credentials(USERNAME, PASSWORD)
@@ -33,8 +34,8 @@ async def server(host: WindowHost) -> AsyncIterator[GuideServer]:
 
 async def connect(host: WindowHost, server: GuideServer, credentials: Credentials = LOGIN) -> Monitor:
     assert await host.connect(ClusterConfig("guide", parse_addresses(server.url), credentials)) is None
-    assert host.window.live is not None
-    return host.window.live
+    assert host.window.view.live is not None
+    return host.window.view.live
 
 
 def says(host: WindowHost, text: str) -> Callable[[], bool]:

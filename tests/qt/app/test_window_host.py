@@ -38,7 +38,7 @@ def cluster(name: str, port: int) -> ClusterConfig:
 async def test_cluster_that_is_open_is_shown_instead_of_the_page_of_all_clusters(host: WindowHost) -> None:
     window = host.window
     await host.connect(cluster("a", 9))
-    window.show_all_clusters()
+    window.view.navigator.toggle_all_clusters()
     await host.connect(cluster("a", 9))
     assert window.pages.currentWidget() is window.panels
 
@@ -63,7 +63,7 @@ async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(host: Wind
     host.show(b)
     await host.close(b)
     assert host.shown is c
-    assert window.live is c.monitor
+    assert window.view.live is c.monitor
     await host.close(c)
     await host.close(a)
     assert program.fleet.opened == ()
@@ -93,7 +93,7 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
     window = host.window
     window.start_page.example.click()
     await until(lambda: window.view.is_past_incident)
-    assert isinstance(window.shown, Replay)
+    assert isinstance(window.view.source, Replay)
     assert recent_recordings(settings) == ()
 
 
@@ -106,7 +106,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     window.show()
     await until(lambda: window.start_page.headline[0] == "Starting the demo…")
     assert not window.start_page.demo.isVisible()
-    assert window.shown is None
+    assert window.view.source is None
     assert await starting is None
     assert window.view.health.headline == "Healthy"
     await host.close(program.fleet.opened[0])
@@ -124,7 +124,7 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
     assert window.panels.timeline.header.tab is Tab.INCIDENTS
     window.incidents.leave_past()
     QApplication.sendPostedEvents()
-    replay, scale = window.shown, window.panels.charts.scale
+    replay, scale = window.view.source, window.panels.charts.scale
     assert isinstance(replay, Replay)
     assert window.panels.header.range.text() == "Everything"
     assert (scale.since_ns, scale.until_ns) == pytest.approx((replay.first_ns, replay.last_ns), abs=10**6)
@@ -137,7 +137,7 @@ async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, mo
     write_example(path := tmp_path / "slow.helios")
     await host.show_recording(path, reanalyzes=True)
     assert (shares[0], shares[-1]) == (0, 1)
-    assert isinstance(host.window.shown, Replay)
+    assert isinstance(host.window.view.source, Replay)
 
 
 @pytest.mark.slow
@@ -148,7 +148,7 @@ async def test_cancelled_opening_is_no_error(
     monkeypatch.setattr(ProgressDialog, "show_progress", lambda dialog, _done: dialog.cancel.click())
     write_example(path := tmp_path / "slow.helios")
     assert await host.show_recording(path, reanalyzes=reanalyzes) == ""
-    assert host.window.shown is None
+    assert host.window.view.source is None
 
 
 async def test_logs_open_at_their_worst_incident_without_graphs(
@@ -196,8 +196,8 @@ async def test_reconnect_replaces_a_monitor_that_an_error_has_stopped(
         patch.setattr(Monitor, "run", AsyncMock(side_effect=RuntimeError("a bug")))
         await host.connect(cluster("a", 9))
         await until(lambda: "a bug" in window.panels.banner.text)
-    stopped = window.live
+    stopped = window.view.live
     window.commands["cluster.reconnect"].trigger()
-    await until(lambda: window.live not in (None, stopped))
+    await until(lambda: window.view.live not in (None, stopped))
     assert "a bug" not in window.panels.banner.text
     assert [opened.is_dead for opened in host.opened] == [False]

@@ -21,6 +21,6 @@ async def test_menu_lists_open_clusters_with_their_state_and_then_saved_ones(
 
 async def test_cluster_of_the_window_closes(window: MainWindow, host: FakeHost, until: Until) -> None:
     first = host.opened[0]
-    window.commands["cluster.close"].trigger()
+    window.commands["view.close"].trigger()
     await until(lambda: bool(host.asked))
     assert host.asked == [("close", first)]

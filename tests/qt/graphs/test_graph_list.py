@@ -11,7 +11,7 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 
 pytestmark = pytest.mark.slow(keep_every=3)
 
@@ -34,7 +34,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: 
     report(live, 4)
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.resize(1_366, 768)
-    made.show_monitor(live.monitor)
+    show(made.view, live.monitor)
     made.show()
     qapp.processEvents()
     yield made

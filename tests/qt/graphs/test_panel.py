@@ -39,7 +39,7 @@ from tests.core.cluster.incidents.builders import incident_of
 from tests.qt.graphs.driver import NBSP, drawn, graph, labels, latency_report, place, reading, run
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
-from tests.qt.scene import NS, START_S, Story, view_of
+from tests.qt.scene import NS, START_S, Story, show, view_of
 from tests.tools import pictures
 from tests.tools.pictures import no_quorum
 
@@ -50,7 +50,7 @@ pytestmark = pytest.mark.slow(keep_every=2)
 
 def test_gutter_shows_current_values(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert reading(panel) == ("4 ms", "slowest follower")
     assert reading(panel, "commit_rate") == ("1 /s", "index 104 247")
     assert f"Latency p99 4{NBSP}ms, slowest follower, node2 4{NBSP}ms, node3 2" in drawn(panel).accessibleDescription()
@@ -60,7 +60,7 @@ def test_old_value_is_dimmed_and_shows_its_age(panel: GraphsPanel, view: ViewCon
     run(live, 30)
     live.now_s += 42
     live.tick()
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert reading(panel) == ("4 ms", "42 s ago")
     assert graph(panel).reading.is_old
 
@@ -70,7 +70,7 @@ def test_values_are_old_as_soon_as_no_gateway_reports(panel: GraphsPanel, view: 
     for _second in range(14):
         live.now_s += 1
         live.tick()
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert view.health.level is Health.UNKNOWN
     assert reading(panel) == ("4 ms", "14 s ago")
 
@@ -81,21 +81,21 @@ def test_axis_includes_an_old_peak(
 ) -> None:
     run(live, 1, p99_ms=peak_ms)
     run(live, 60)
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert graph(panel).axis.top >= peak_ms
     assert graph(panel).axis.is_log is is_log
 
 
 async def test_without_leader_no_entries_are_committed(panel: GraphsPanel, view: ViewContext, tmp_path: Path) -> None:
     story = await no_quorum(tmp_path)
-    view.show(story.monitor)
+    show(view, story.monitor)
     assert reading(panel, "commit_rate") == ("0 /s", "no leader")
     assert panel.drawn[0].look.outages[-1].text == "no leader", "only the panels count a duration that grows"
 
 
 def test_empty_graph_explains_why_once(panel: GraphsPanel, view: ViewContext, story: Story) -> None:
     story.phase("node1", Phase.LIVE)
-    view.show(story.monitor)
+    show(view, story.monitor)
     assert "Waiting for the first status" in graph(panel).absence
     assert graph(panel, "commit_rate").absence == "No data"
 
@@ -104,12 +104,12 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     panel: GraphsPanel, view: ViewContext, live: Story
 ) -> None:
     run(live, 20)
-    view.show(live.monitor)
+    show(view, live.monitor)
     view.subscribe([Topic.LATENCY], is_on=False)
     for node in ("node1", "node2", "node3"):
         live.sent_subscribe(node, live.monitor.topics)
     run(live, 90)
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert reading(panel) == ("Off", "")
     assert max(graph(panel).values())[0] <= START_S + 20
     assert "You turned off Latency at 22:13:40." in labels(panel)
@@ -126,7 +126,7 @@ def test_line_of_the_new_leader_ends_and_keeps_its_name(panel: GraphsPanel, view
     cluster = RealCluster()
     cluster.open()
     cluster.run(20)
-    view.show(cluster.story.monitor)
+    show(view, cluster.story.monitor)
     assert graph(panel).current.keys() == {"node-1", "node-2"}
     cluster.leaders, cluster.term = ("node-1",), 43
     for _second in range(40):
@@ -148,7 +148,7 @@ def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
     cluster.run(20)
     cluster.down, lost_s = frozenset({"node-1"}), cluster.story.now_s
     cluster.run(40)
-    view.show(cluster.story.monitor)
+    show(view, cluster.story.monitor)
     assert max(at_s for at_s, name, _value in graph(panel).values() if name == "node-1") < lost_s + 5
     assert graph(panel).current.keys() == {"node-2"}
 
@@ -156,7 +156,7 @@ def test_latency_that_the_gateway_repeats_for_a_lost_follower_is_not_drawn(
 def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
     run(live, 20, p99_ms=8.0)
-    view.show(live.monitor)
+    show(view, live.monitor)
     drawn(panel).point((START_S + 10) * NS)
     assert reading(panel) == ("4 ms", "slowest follower")
     drawn(panel).point((START_S - 15) * NS)
@@ -171,7 +171,7 @@ def test_pointer_shows_the_values_of_its_time(panel: GraphsPanel, view: ViewCont
 async def test_lanes_and_graphs_show_earlier_sessions(
     panel: GraphsPanel, view: ViewContext, recorded: Story, until: Until
 ) -> None:
-    view.show(recorded.monitor)
+    show(view, recorded.monitor)
     # The first session ended a minute before this one began.
     await until(lambda: min(graph(panel, "commit_rate").values())[0] < START_S + 30)
     leaders = [lead.leader for lead in drawn(panel).lanes.leads if lead.leader is not None]
@@ -183,7 +183,7 @@ async def test_lanes_and_graphs_show_earlier_sessions(
 async def test_click_on_a_lane_selects_the_event_that_began_it(
     panel: GraphsPanel, view: ViewContext, recorded: Story
 ) -> None:
-    view.show(recorded.monitor)
+    show(view, recorded.monitor)
     activated = QSignalSpy(panel.event_activated)
     QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=place(panel, recorded.now_s - 3, y=10))
     assert recorded.monitor.log[activated.at(0)[0]].at_ns == drawn(panel).lanes.leads[-1].since_ns
@@ -193,7 +193,7 @@ async def test_click_on_a_lane_selects_the_event_that_began_it(
 
 def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
-    view.show(live.monitor)
+    show(view, live.monitor)
     one = drawn(panel).lanes_px
     panel.resize(1_500, panel.height())
     assert drawn(panel).lanes_px == 3 * one
@@ -202,7 +202,7 @@ def test_wide_window_has_a_lane_per_node(panel: GraphsPanel, view: ViewContext, 
 
 def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
-    view.show(live.monitor)
+    show(view, live.monitor)
     view.open_node("node2")
     assert [lane.node for lane in drawn(panel).lane_rows if lane is not None] == ["node2"]
     assert [one.definition.title for one in drawn(panel).graphs] == ["Lag", "Latency p99"]
@@ -217,7 +217,7 @@ def test_open_node_has_its_own_lane_and_graphs(panel: GraphsPanel, view: ViewCon
 def test_selected_graphs_are_remembered(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, settings: QSettings, qtbot: QtBot
 ) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     panel.toggle("term")
     panel.toggle("latency")
     menu = actions.menu(graph(panel, "term"))
@@ -242,20 +242,20 @@ def test_custom_metric_has_a_graph(panel: GraphsPanel, view: ViewContext, live: 
         go_on(live, 5)
         metrics = {"queue": {"type": "gauge", "value": 50}, "requests": {"type": "counter", "value": second * 100}}
         live.frame("node1", "custom_metrics", {"metrics": metrics})
-    view.show(live.monitor)
+    show(view, live.monitor)
     for key in ("metric:gauge:queue", "metric:counter:requests"):
         drawn(panel).toggle(key)
     panel.toggle("latency")
     panel.toggle("commit_rate")
     assert reading(panel, "metric:gauge:queue") == ("50", "")
     assert reading(panel, "metric:counter:requests") == ("20 /s", "")
-    view.show(Story().monitor)
+    show(view, Story().monitor)
     assert "metric:gauge:queue" not in drawn(panel).selection.titles
 
 
 def test_votes_have_a_graph_once_one_was_sent(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 5)
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert "other_rpcs" not in drawn(panel).selection.titles
     for p99_ms in (30.0, 40.0, 40.0):
         live.now_s += 1
@@ -267,7 +267,7 @@ def test_votes_have_a_graph_once_one_was_sent(panel: GraphsPanel, view: ViewCont
 
 def test_menu_of_a_graph_removes_it(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
     run(live, 20)
-    view.show(live.monitor)
+    show(view, live.monitor)
     next(entry for entry in actions.menu(graph(panel)).actions() if entry.text() == "Remove graph").trigger()
     assert panel.shown_keys == ["commit_rate"]
 
@@ -276,7 +276,7 @@ def test_graph_of_an_open_node_has_a_menu(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
     run(live, 20)
-    view.show(live.monitor)
+    show(view, live.monitor)
     view.open_node("node2")
     texts = [action.text() for action in actions.menu(graph(panel, "lag")).actions()]
     assert "Copy as data" in texts
@@ -285,7 +285,7 @@ def test_graph_of_an_open_node_has_a_menu(
 
 def test_values_are_a_table(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
     run(live, 10)
-    view.show(live.monitor)
+    show(view, live.monitor)
     drawn(panel)
     actions.show_table()
     dialog = drawn(panel).findChild(ValuesDialog)
@@ -302,7 +302,7 @@ def test_table_reads_the_values_of_each_graph_once(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
     run(live, 10)
-    view.show(live.monitor)
+    show(view, live.monitor)
     with mock.patch.object(GraphRow, "values", autospec=True, side_effect=GraphRow.values) as values:
         actions.show_table()
     assert values.call_count == len(drawn(panel).graphs)
@@ -312,7 +312,7 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
     run(live, 3)
-    view.show(live.monitor)
+    show(view, live.monitor)
     menu = actions.menu(graph(panel))
     with (
         mock.patch.object(GraphRow, "values", return_value=[(1.0, "node2", 2.0)]),
@@ -328,7 +328,7 @@ def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions, tmp_path: Path, label: str
 ) -> None:
     run(live, 3)
-    view.show(live.monitor)
+    show(view, live.monitor)
     path = tmp_path / "earlier"
     path.write_text("precious")
     next(action for action in actions.menu(graph(panel)).actions() if action.text() == label).trigger()
@@ -346,7 +346,7 @@ def test_graph_is_copied_as_data_and_as_picture(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
     run(live, 10)
-    view.show(live.monitor)
+    show(view, live.monitor)
     actions.copy_data(graph(panel))
     lines = QGuiApplication.clipboard().text().splitlines()
     assert lines[0] == "Time\tLatency p99 node2 (ms)\tLatency p99 node3 (ms)"
@@ -365,7 +365,7 @@ def test_lines_are_drawn_after_the_first_paint(
     panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
 ) -> None:
     run(live, 50, p99_ms=4.0)
-    view.show(live.monitor)
+    show(view, live.monitor)
 
     def has_line() -> bool:
         picture, x = panel.grab().toImage(), place(panel, START_S + 25).x()
@@ -381,7 +381,7 @@ async def test_all_states_can_be_drawn(
     panel: GraphsPanel, view: ViewContext, recorded: Story, until: Callable[..., object], theme: object
 ) -> None:
     view.set_appearance(theme, TimeStyle.LOCAL)  # type: ignore[arg-type]
-    view.show(recorded.monitor)
+    show(view, recorded.monitor)
     panel.range.follow(0)
     drawn(panel).point((START_S + 20) * NS)
     for width in (1_000, 1_500, 2_600):
@@ -417,7 +417,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     path, begun_ns = await written(recorded, until), recorded.now_ns
     scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
     view.live = recorded.monitor
-    view.show(recorded.monitor)
+    show(view, recorded.monitor)
     history = History(lambda: None)
     history.open(path)
     await until(lambda: history.first_ns is not None)
@@ -426,7 +426,7 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
     go_on(recorded, 50, leader="node2", term=5)
     await written(recorded, until)
     replay = await open_replay(path, recorded.monitor.config, begun_ns - 10 * NS)
-    view.show(replay)
+    show(view, replay)
     await until(lambda: history.known(view, replay, scale)[-1].until_ns > begun_ns + 45 * NS)
     history.close()
     await replay.close()
@@ -436,7 +436,7 @@ async def test_history_of_a_new_cluster_is_found_although_the_file_was_empty_at_
     view: ViewContext, tmp_path: Path, until: Until
 ) -> None:
     story = await begin(tmp_path / "new.journal")
-    view.show(story.monitor)
+    show(view, story.monitor)
     history = History(lambda: None)
     history.open(story.monitor.history)
     scale = TimeScale(story.now_ns - 60 * NS, story.now_ns + 60 * NS, 1_000)
@@ -463,14 +463,14 @@ async def test_incident_that_lasts_keeps_its_colour_while_the_clock_runs(
     story = await no_quorum(tmp_path)
     clock = count(story.now_ns)
     monkeypatch.setattr(story.monitor, "now_ns", lambda: next(clock))
-    view.show(story.monitor)
+    show(view, story.monitor)
     assert {marker.colour.name() for _mark, marker in drawn(panel).marks} == {DARK.critical.name()}
 
 
 async def test_etcd_shows_its_disks_in_place_of_the_latency(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
-    view.show((await pictures.slow_disk(tmp_path)).monitor)
+    show(view, (await pictures.slow_disk(tmp_path)).monitor)
     assert [one.definition.key for one in drawn(panel).graphs] == ["wal_fsync", "commit_rate"]
     assert "latency" not in drawn(panel).selection.titles
     assert not any(
@@ -482,7 +482,7 @@ async def test_etcd_shows_its_disks_in_place_of_the_latency(
 async def test_graphs_of_an_incident_are_only_its_own_and_mark_its_member(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
-    view.show((await pictures.slow_disk(tmp_path)).monitor)
+    show(view, (await pictures.slow_disk(tmp_path)).monitor)
     incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
     other = next(node for node in view.state.members if node != incident.node)
     about_other = msgspec.structs.replace(incident, faults=(msgspec.structs.replace(incident.main, node=other),))
@@ -496,7 +496,7 @@ async def test_incident_shows_its_graphs_with_their_extremes(
     panel: GraphsPanel, view: ViewContext, tmp_path: Path
 ) -> None:
     story = await pictures.slow_disk(tmp_path)
-    view.show(story.monitor)
+    show(view, story.monitor)
     incident = next(mark.incident for mark, _marker in drawn(panel).marks if mark.incident.cause == "slow_disk")
     keys = ("wal_fsync", "unknown", "late_heartbeats", "commit_rate")
     panel.show_incident(IncidentFocus(incident, drawn(panel).visible_ns(), keys, (incident.since_ns,)))
@@ -526,7 +526,7 @@ def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
 
 def test_click_on_a_name_isolates_its_line(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 10)
-    view.show(live.monitor)
+    show(view, live.monitor)
     for expected in ({"node3"}, {"node2", "node3"}):
         y = next(y for line, y in drawn(panel).drawn[0].names if line.line.name == "node3")
         QTest.mouseClick(panel, Qt.MouseButton.LeftButton, pos=QPoint(panel.width() - 50, round(y)))
@@ -534,7 +534,7 @@ def test_click_on_a_name_isolates_its_line(panel: GraphsPanel, view: ViewContext
 
 
 def test_drag_on_the_axis_pans(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     before, at = drawn(panel).scale, panel.axis_area.center().toPoint()
     QTest.mousePress(panel, Qt.MouseButton.LeftButton, pos=at)
     QTest.mouseMove(panel, at + QPoint(100, 0))
@@ -546,7 +546,7 @@ def test_menu_enlarges_a_graph_and_chooses_its_statistic(
     panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions
 ) -> None:
     run(live, 10)
-    view.show(live.monitor)
+    show(view, live.monitor)
     choose(actions, graph(panel), "Enlarge (Esc to go back)")
     assert [legend.area.height() for legend in drawn(panel).drawn] == [216]
     choose(actions, graph(panel), "Latency p90")
@@ -556,7 +556,7 @@ def test_menu_enlarges_a_graph_and_chooses_its_statistic(
 @pytest.mark.parametrize(("kind", "start"), [("CSV", "Time,Latency p99".encode("utf-8-sig")), ("picture", b"\x89PNG")])
 def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: str, start: bytes) -> None:
     run(live, 10)
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
     (dialog,) = panel.findChildren(QFileDialog)
     dialog.fileSelected.emit(str(tmp_path / "saved"))
@@ -568,7 +568,7 @@ def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live
     for number in range(4):
         go_on(live, 5)
         live.frame("node1", "custom_metrics", {"metrics": {"duration": {"type": "histogram", "value": number}}})
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert graph(panel, "metric:counter:duration").definition.title == "Count of duration"
 
 
@@ -577,7 +577,7 @@ def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel,
         go_on(live, 5)
         metric = {"type": "histogram", "value": number * 200, "observations": [9.0] * 900 + [0.01, 0.03] * 50}
         live.frame("node1", "custom_metrics", {"put_seconds": metric})
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     (key,) = (key for key in drawn(panel).selection.titles if "put_seconds" in key)
     panel.show_graphs([key])
     assert reading(panel, key) == ("20 ms", "")
@@ -589,14 +589,14 @@ def test_histogram_with_observations_shows_its_mean_duration(panel: GraphsPanel,
 
 def test_listed_values_of_a_past_range_have_their_time(panel: GraphsPanel, live: Story) -> None:
     run(live, 30)
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     panel.range.select(START_S, START_S + 10)
     assert listed_graphs(drawn(panel))[0].hint == "Values at 22:13:30"
 
 
 def test_name_of_a_single_line_is_at_its_end(panel: GraphsPanel, live: Story) -> None:
     run(live, 30)
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     legend = drawn(panel).drawn[1]
     assert legend.names[0][1] == pytest.approx(legend.area.bottom() - legend.area.height() / legend.graph.axis.top)
 
@@ -608,7 +608,7 @@ def test_latency_keeps_its_room_among_the_graphs_of_an_incident(panel: GraphsPan
 
 
 def test_linked_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live: Story) -> None:
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     panel.range.select(START_S - 100, START_S)
     drawn(panel)._load_pyqtgraph()
     for width, enlarged in ((1_000, None), (2_600, "latency"), (2_600, None), (701, None)):
@@ -620,7 +620,7 @@ def test_linked_plots_show_the_same_times_at_any_width(panel: GraphsPanel, live:
 
 def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: QtBot) -> None:
     run(live, 20)
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     qtbot.waitUntil(lambda: bool(panel.plots))
     scene: Any = panel.plots[0].scene()
     for p99_ms in (4, 900):  # the second frame has another axis, and a new label
@@ -637,7 +637,7 @@ def test_one_paint_draws_a_whole_frame(panel: GraphsPanel, live: Story, qtbot: Q
 def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: Story, actions: GraphActions) -> None:
     run(live, 10)
     run(live, 10, p99_ms=8.0)
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     expected = actions._picture(graph(panel))
     panel.point((START_S + 5) * NS)
     assert actions._picture(graph(panel)) == expected
@@ -645,7 +645,7 @@ def test_picture_does_not_depend_on_the_pointer(panel: GraphsPanel, live: Story,
 
 def test_isolation_ends_with_its_graph_or_when_an_incident_is_opened(panel: GraphsPanel, live: Story) -> None:
     run(live, 10)
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     graph(panel).isolated = "node2"
     for key in ("median_latency", "latency"):
         drawn(panel).show_graphs([key])
@@ -662,7 +662,7 @@ def test_statistics_are_ordered_by_rpc_and_size(panel: GraphsPanel, live: Story,
     for p99_ms in (30.0, 40.0):
         live.now_s += 1
         latency_report(live, p99_ms, "request_vote")
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     (menu,) = actions.menu(graph(panel)).findChildren(QMenu)
     expected = ["Median latency", "Latency p90", "Latency p99", "request_vote p50", "Other RPCs p99"]
     assert [action.text() for action in menu.actions() if action.text() in expected] == expected

@@ -24,19 +24,19 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run
-from tests.qt.scene import NS, START_S, Story
+from tests.qt.scene import NS, START_S, Story, show
 from tests.systems import sets_time_zone
 from tests.tools.lab.replay import RECORDINGS, SUFFIX, read_run
 
 
 def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
-    view.show(live.monitor)
+    show(view, live.monitor)
     first = drawn(panel).visible_ns()
     run(live, 5)
     panel.refresh()
     assert drawn(panel).visible_ns()[1] - first[1] == pytest.approx(5 * NS, abs=NS)
-    view.pause(True)
+    view.navigator.pause()
     paused = drawn(panel).visible_ns()
     run(live, 5)
     panel.refresh()
@@ -46,20 +46,20 @@ def test_range_follows_the_present_until_the_view_is_paused(panel: GraphsPanel, 
 def test_peak_is_not_shown_beside_a_higher_usual_value(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 20)
     run(live, 30, p99_ms=3.0)
-    view.show(live.monitor)
+    show(view, live.monitor)
     graph(panel).update(drawn(panel).data._replace(studied=(START_S + 25, START_S + 40)))
     assert reading(panel) == ("3 ms", "no rise")
 
 
 def test_value_of_the_studied_time_is_not_called_usual(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 30)
-    view.show(live.monitor)
+    show(view, live.monitor)
     graph(panel).update(drawn(panel).data._replace(studied=(START_S - 60, START_S + 30)))
     assert reading(panel) == ("4 ms", "")
 
 
 def test_no_lowest_value_is_claimed_for_a_time_without_data(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     projection = blank_projection(0)
     for observation in read_run(RECORDINGS / f"single-killed{SUFFIX}").product:
         projection.apply(observation)
@@ -78,7 +78,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
     panel: GraphsPanel, view: ViewContext, live: Story, qtbot: QtBot
 ) -> None:
     run(live, 50)
-    view.show(live.monitor)
+    show(view, live.monitor)
     selected = QSignalSpy(panel.range_selected)
     drag(panel, START_S + 10, START_S + 30)
     assert [at_ns / NS - START_S for at_ns in drawn(panel).visible_ns()] == pytest.approx([10, 30], abs=0.2)
@@ -94,7 +94,7 @@ def test_drag_selects_a_time_range_and_double_click_resets_it(
 
 def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 50)
-    view.show(live.monitor)
+    show(view, live.monitor)
     at, length_ns = place(panel, START_S + 20), drawn(panel).visible_ns()[1] - drawn(panel).visible_ns()[0]
     nothing = Qt.MouseButton.NoButton, Qt.KeyboardModifier.NoModifier, Qt.ScrollPhase.NoScrollPhase
     wheel = QWheelEvent(QPointF(at), panel.mapToGlobal(QPointF(at)), QPoint(), QPoint(0, 120), *nothing, False)
@@ -105,7 +105,7 @@ def test_wheel_zooms_around_the_pointer(panel: GraphsPanel, view: ViewContext, l
 
 def test_keys_move_zoom_and_reset_the_range(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
     run(live, 50)
-    view.show(live.monitor)
+    show(view, live.monitor)
     first = drawn(panel).visible_ns()
     QTest.keyClick(panel, Qt.Key.Key_Left)
     assert drawn(panel).visible_ns()[1] < first[1]
@@ -122,7 +122,7 @@ def test_range_button_shows_and_changes_the_range(
     qtbot.addWidget(button)
     menu = RangeMenu(button, panel.range, lambda: None)
     panel.range.changed.connect(lambda: menu.show_range(view.times))
-    view.show(live.monitor)
+    show(view, live.monitor)
     assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
     menu.show_range(view.times)
     assert button.text() == "1\xa0min"
@@ -136,7 +136,7 @@ def test_range_button_shows_and_changes_the_range(
 
 def test_range_can_be_typed(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
     run(live, 50)
-    view.show(live.monitor)
+    show(view, live.monitor)
     actions.ask_range()
     dialog = drawn(panel).findChild(RangeDialog)
     assert isinstance(dialog, RangeDialog)
@@ -188,7 +188,7 @@ def times_on_axis(panel: GraphsPanel) -> list[str]:
 )
 def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle, span_s: int, expected: str) -> None:
     panel.view.set_appearance(DARK, times)
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     panel.range.select(START_S - span_s, START_S)
     assert expected in " ".join(times_on_axis(panel))
 
@@ -196,7 +196,7 @@ def test_axis_has_round_times(panel: GraphsPanel, live: Story, times: TimeStyle,
 @pytest.mark.parametrize("span_s", [60, 300, 600, 3_600])
 def test_narrow_axis_has_several_times(panel: GraphsPanel, live: Story, span_s: int) -> None:
     panel.resize(560, panel.height())
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     panel.range.select(START_S - span_s, START_S)
     assert len(times_on_axis(panel)) >= 2
 
@@ -213,7 +213,7 @@ def test_copied_times_keep_their_offsets_when_summer_time_ends(panel: GraphsPane
 
 
 def test_time_at_the_pointer_replaces_the_label_below_it(panel: GraphsPanel, live: Story) -> None:
-    panel.view.show(live.monitor)
+    show(panel.view, live.monitor)
     panel.range.select(START_S - 500, START_S)
     before = set(times_on_axis(panel))
     panel.point((START_S - 200) * NS)

@@ -23,7 +23,7 @@ from helios_desktop.qt.history.history_text import describe_time
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recordings import Until
-from tests.qt.scene import Story
+from tests.qt.scene import Story, show
 
 pytestmark = pytest.mark.slow(keep_every=5)
 
@@ -68,7 +68,7 @@ async def bar(qapp: QApplication, recorded: Story, until: Until) -> AsyncIterato
     view = ViewContext(DARK, TimeStyle.UTC)
     made = HistoryBar(view, lambda: (recorded.now_ns - GRAPHS_NS, recorded.now_ns))
     made.resize(1_280, made.height())
-    view.show(recorded.monitor)
+    show(view, recorded.monitor)
     made.show_source(recorded.monitor)
     made.refresh()
     await until(lambda: made.overview is not None)

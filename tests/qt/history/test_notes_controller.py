@@ -16,7 +16,7 @@ from helios_desktop.qt.history.notes_controller import NoteDialog
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, events_of, journal
-from tests.qt.scene import NS, FakeHost, Story
+from tests.qt.scene import NS, FakeHost, Story, show
 
 pytestmark = [
     pytest.mark.slow(keep_every=5),
@@ -36,7 +36,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story:
     """Give a window that watches it."""
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.show()
-    made.show_monitor(story.monitor)
+    show(made.view, story.monitor)
     yield made
     made.close()
     await made.shut_down()
@@ -100,7 +100,7 @@ async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, st
 async def test_b_bookmarks_the_selected_range_of_the_history_bar(
     window: MainWindow, story: Story, until: Until
 ) -> None:
-    strip = window.history_controller.history
+    strip = window.panels.history
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(5):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
@@ -119,7 +119,7 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
     other = await journal(tmp_path / "other.journal")
     await other.monitor.close_recording()
     replay = await open_replay(tmp_path / "other.journal", other.monitor.config)
-    window.show_replay(replay)
+    window.view.navigator.open_file(replay)
     await noted(window, "in the recording", until)
     await until(lambda: len(notes_in(tmp_path / "other.journal")) == 1)
     assert notes_in(tmp_path / "other.journal")[0].at_ns == replay.now_ns()
@@ -154,9 +154,9 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     await until(lambda: [note.text for note in notes.model.rows] == ["lost for good"])
     assert len(notes_in(journal_of(story))) == 1
     QTest.keyClick(notes.table, Qt.Key.Key_Return)
-    await until(lambda: window.history_controller.replay is not None)
-    assert window.history_controller.replay is not None
-    assert window.history_controller.replay.now_ns() == notes.model.rows[0].at_ns
+    await until(lambda: window.view.replay is not None)
+    assert window.view.replay is not None
+    assert window.view.replay.now_ns() == notes.model.rows[0].at_ns
     notes.remove.click()
     await until(lambda: notes.model.rows == [])
     assert notes_in(journal_of(story)) == []
@@ -166,7 +166,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
 @pytest.mark.slow
 async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindow, story: Story, until: Until) -> None:
     await noted(window, "here", until)
-    strip = window.history_controller.history
+    strip = window.panels.history
     story.now_s += 30  # as long as it is the present, the handle stands before it
     story.tick()
     window.pacer.refresh()
@@ -179,7 +179,7 @@ async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindo
 
 
 async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> None:
-    window.show_monitor(Story().monitor)
+    show(window.view, Story().monitor)
     QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
     await until(window.panels.banner.isVisible)
     assert "nothing is recorded" in window.panels.banner.text
@@ -187,10 +187,10 @@ async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> N
 
 async def test_notes_of_the_previous_cluster_are_not_shown(window: MainWindow, until: Until) -> None:
     await noted(window, "the lease expired", until)
-    notes, history = window.history_controller.notes_controller.list.model, window.history_controller.history
+    notes, history = window.history_controller.notes_controller.list.model, window.panels.history
     window.history_controller.notes_controller.show_list()
     await until(lambda: bool(notes.rows and history.overview))
-    window.show_monitor(Story().monitor)
+    show(window.view, Story().monitor)
     assert (notes.rows, history.overview) == ([], None)
 
 
@@ -200,7 +200,7 @@ async def test_text_is_kept_if_a_note_cannot_be_written(
 ) -> None:
     other = await journal(tmp_path / "other.journal")
     await other.monitor.close_recording()
-    window.show_replay(await open_replay(tmp_path / "other.journal", other.monitor.config))
+    window.view.navigator.open_file(await open_replay(tmp_path / "other.journal", other.monitor.config))
 
     def refuse(path: Path, _note: Note) -> None:
         raise RecordingError(f"The note was not kept in {path}.")

@@ -24,7 +24,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
-from tests.qt.scene import NS, FakeHost, Story
+from tests.qt.scene import NS, FakeHost, Story, show
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -40,7 +40,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story:
     """Give a window that watches it."""
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.show()
-    made.show_monitor(story.monitor)
+    show(made.view, story.monitor)
     yield made
     made.close()
     await made.shut_down()
@@ -71,13 +71,13 @@ async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     assert not window.panels.banner.open_file.isVisible()
     assert [one.path for one in recent_recordings(settings)] == [target]
     replay = await open_replay(target, story.monitor.config)
-    window.show_replay(replay)
+    window.view.navigator.open_file(replay)
     assert window.windowTitle().startswith("REPLAY")
 
 
 @pytest.mark.slow
 async def test_selected_range_is_the_default(window: MainWindow, story: Story, tmp_path: Path, until: Until) -> None:
-    strip = window.history_controller.history
+    strip = window.panels.history
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(10):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
@@ -176,7 +176,7 @@ async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, u
 
 @pytest.mark.slow
 async def test_saving_needs_a_recording(window: MainWindow) -> None:
-    window.show_monitor(Story().monitor)
+    show(window.view, Story().monitor)
     assert not any(window.commands[name].isEnabled() for name in ("recording.save", "recording.report", "notes.list"))
     next(action for action in window.commands if action.id == "recording.save").run()
     assert "Nothing to save" in window.panels.banner.text
@@ -205,7 +205,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     opened: list[QUrl] = []
     monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
     *_earlier, incident = (one.body for one in story.monitor.log.events(0) if isinstance(one.body, Incident))
-    window.view.incident_requested.emit(incident)
+    window.view.navigator.open_incident(incident)
     await until(lambda: window.view.story is not None)
     window.commands["recording.report"].trigger()
     dialog = dialog_of(window)

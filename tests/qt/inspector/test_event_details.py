@@ -17,7 +17,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
 from tests.qt.recordings import Until, events_of
-from tests.qt.scene import Story, strict_tasks, view_of
+from tests.qt.scene import Story, show, strict_tasks, view_of
 from tests.qt.simulated import SimulatedStory
 
 
@@ -111,7 +111,7 @@ async def test_replay_reads_later_events_from_the_file(recorded: Story, until: U
     replay = await open_replay(recorded.monitor.history, recorded.monitor.config)
     await replay.seek_event(lost)
     view = ViewContext(DARK, TimeStyle.UTC)
-    view.show(replay)
+    show(view, replay)
     tasks = strict_tasks()
     page = EventDetails(view, tasks, lambda number: replay.log[number])
     page.show()
@@ -134,7 +134,7 @@ async def test_without_a_recording_nothing_is_loaded(qapp: QApplication) -> None
     assert "Loading…" not in text_of(page)
     view.set_appearance(LIGHT, TimeStyle.LOCAL)
     page.refresh()
-    view.show(None)
+    show(view, None)
     assert page.shown is None
     page.close()
     page.deleteLater()

@@ -20,7 +20,7 @@ from helios_gateway.simulation.engine.faults import Partition, Stop
 from tests.core.sources.etcd.polled import without_metrics
 from tests.qt.real_cluster import RealCluster
 from tests.qt.rings import Ring
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 from tests.qt.simulated import SimulatedStory
 
 pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
@@ -34,7 +34,7 @@ async def explain(qapp: QApplication, host: FakeHost, settings: QSettings) -> As
     window.show()
 
     def open_page(story: Story) -> IncidentDetails:
-        window.show_monitor(story.monitor)
+        show(window.view, story.monitor)
         window.panels.show_why()
         return window.panels.why
 

@@ -27,7 +27,7 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from tests.cli.command_line import parse, run
 from tests.qt.recorded import START_NS, Recorded, Recording
-from tests.qt.scene import strict_tasks
+from tests.qt.scene import show, strict_tasks
 
 SHIFT, CTRL = Qt.KeyboardModifier.ShiftModifier, Qt.KeyboardModifier.ControlModifier
 STEP_NS = 1_000_000_007
@@ -52,7 +52,7 @@ def panel(qtbot: QtBot, tmp_path: Path) -> Iterator[TimelinePanel]:
     qtbot.addWidget(made)
     made.resize(900, 600)
     made.show()
-    view.show(Recorded(ClusterConfig("Demo", (parse_address("gw:80"),), Credentials()), recording.path))
+    show(view, Recorded(ClusterConfig("Demo", (parse_address("gw:80"),), Credentials()), recording.path))
     made.show_source()
     made.header.choose_tab(Tab.ALL)
     qtbot.waitUntil(lambda: made.incidents.rowCount() == 12)

@@ -46,7 +46,7 @@ from helios_desktop.qt.view import ViewContext
 from tests.core.cluster.incidents.builders import incident_of
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
-from tests.qt.scene import Story, strict_tasks
+from tests.qt.scene import Story, show, strict_tasks
 from tests.tools import pictures
 
 NS = 1_000_000_000
@@ -87,7 +87,7 @@ class Incidents:
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)
         self.source = Recorded(CONFIG, None, self.log)
-        self.view.show(self.source)
+        show(self.view, self.source)
         self.panel.show_source()
         self.panel.header.choose_tab(Tab.INCIDENTS)
         self.panel.show()
@@ -395,7 +395,7 @@ async def test_repeats_of_earlier_sessions_are_counted(qtbot: QtBot, tmp_path: P
     recording.add(replace(one, evidence=(one.observation,)) for one in frames)
     recording.close()
     timeline.log = EventLog(start=4)
-    timeline.view.show(Recorded(CONFIG, recording.path, timeline.log))
+    show(timeline.view, Recorded(CONFIG, recording.path, timeline.log))
     timeline.panel.show_source()
     timeline.add(snapshot(4, "node1"))
     await until(lambda: timeline.rows[0].endswith("3 earlier"))
@@ -415,7 +415,7 @@ async def stopped(qtbot: QtBot, tmp_path: Path) -> AsyncIterator[tuple[Story, Ti
     panel = TimelinePanel(view, strict_tasks())
     qtbot.addWidget(panel)
     panel.resize(1_000, 320)
-    view.show(story.monitor)
+    show(view, story.monitor)
     panel.show_source()
     panel.show()
     yield story, panel, view

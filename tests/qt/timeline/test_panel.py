@@ -32,7 +32,7 @@ from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recorded import Recorded, Recording
-from tests.qt.scene import strict_tasks
+from tests.qt.scene import show, strict_tasks
 
 START_NS = 1_700_000_000_000_000_000
 CONFIG = ClusterConfig("Demo", (parse_address("http://127.0.0.1:8080"),), Credentials())
@@ -50,7 +50,7 @@ class Timeline:
     def __init__(self, qtbot: QtBot, source: ClusterSource | None) -> None:
         self.view = ViewContext(DARK, TimeStyle.UTC)
         self.panel = TimelinePanel(self.view, strict_tasks())
-        self.panel.live_requested.connect(lambda: self.view.pause(False))
+        self.panel.live_requested.connect(lambda: self.view.navigator.go_live())
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)
         self.show(source)
@@ -59,7 +59,7 @@ class Timeline:
 
     def show(self, source: ClusterSource | None) -> None:
         """Show another cluster."""
-        self.view.show(source)
+        show(self.view, source)
         self.panel.show_source()
 
     def add(self, events: Iterable[Event]) -> None:
@@ -325,7 +325,7 @@ def test_events_that_arrive_while_hidden_are_complete(past: Past, is_paused: boo
     past.panel.show()
     if is_paused:
         assert past.timeline.numbers[0] == 100
-        past.timeline.view.pause(False)
+        past.timeline.view.navigator.go_live()
     past.panel.refresh()
     past.wait()
     assert tuple(past.timeline.numbers[::-1]) == tuple(range(1, 501))

@@ -12,7 +12,7 @@ from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 from tests.qt.timeline.test_incidents import change, incident
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -26,7 +26,7 @@ async def window(
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.resize(1_280, 800)
     made.show()
-    made.show_monitor(live.monitor)
+    show(made.view, live.monitor)
     await until(made.panels.timeline.isVisible)
     yield made
     made.close()
@@ -79,6 +79,6 @@ async def test_highlight_leaves_a_step_for_the_incident_that_is_opened(window: M
     window.pacer.refresh()
     rows.setCurrentIndex(model.index(0, 0, model.index(1, 0)))
     assert panels.selected is not None
-    window.view.incident_requested.emit(other.body)
-    panels.show_monitor(None, panels.selected)  # as when the replay of the incident has opened
+    window.view.navigator.open_incident(other.body)
+    show(panels.view, None, panels.selected)  # as when the replay of the incident has opened
     assert model.incident_at(rows.currentIndex()) == other.body

@@ -32,6 +32,7 @@ from helios_desktop.qt.timeline.messages import MAX_MESSAGES
 from helios_desktop.qt.widgets.writing_dialog import default_path
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.recordings import Until
+from tests.qt.scene import show
 from tests.qt.timeline.test_export_dialog import settled
 from tests.qt.timeline.test_incidents import CONFIG, NS, Incidents, event, incident, snapshot
 
@@ -286,7 +287,7 @@ async def test_timeline_says_that_older_incidents_were_not_read(
     events = [incident(at_s, until_s=at_s + 5) for at_s in (10, 30, 50)]
     recording.add(replace(ended, evidence=(ended.observation,)) for ended in events)
     recording.close()
-    timeline.view.show(Recorded(CONFIG, recording.path, EventLog(start=4)))
+    show(timeline.view, Recorded(CONFIG, recording.path, EventLog(start=4)))
     timeline.panel.show_source()
     await until(lambda: timeline.model.total == 2)
     assert "newest only" in timeline.panel.header.message.text()

@@ -16,7 +16,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.recordings import open_recorder
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 from tests.qt.simulated import SimulatedStory
 
 pytestmark = pytest.mark.slow(keep_every=5)
@@ -38,7 +38,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: 
     name(host.open(Story()), "shop-etcd")
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.resize(1440, 900)
-    made.show_monitor(live.monitor)
+    show(made.view, live.monitor)
     made.show()
     yield made
     made.close()
@@ -71,7 +71,7 @@ async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, h
 
 
 async def test_click_on_a_card_opens_the_cluster(window: MainWindow, host: FakeHost) -> None:
-    window.show_all_clusters()
+    window.view.navigator.toggle_all_clusters()
     second = host.opened[1]
     window.all_clusters.cards[second].click()
     assert host.asked == [("show", second)]
@@ -80,8 +80,8 @@ async def test_click_on_a_card_opens_the_cluster(window: MainWindow, host: FakeH
 
 
 async def test_same_command_leads_back(window: MainWindow) -> None:
-    window.show_all_clusters()
-    window.show_all_clusters()
+    window.view.navigator.toggle_all_clusters()
+    window.view.navigator.toggle_all_clusters()
     assert window.pages.currentWidget() is window.panels
 
 
@@ -91,7 +91,7 @@ async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
 ) -> None:
     # Numbers of recorded events do not fit into the `int` of a signal.
     bank = await degraded(host, await open_recorder(tmp_path / "bank.journal"))
-    window.show_all_clusters()
+    window.view.navigator.toggle_all_clusters()
     (row,) = window.all_clusters.incidents
     assert row.accessibleName().startswith("bank: node")
     chosen: list[int] = []
@@ -105,16 +105,16 @@ async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
 
 
 async def test_closed_cluster_loses_its_card(window: MainWindow, host: FakeHost) -> None:
-    window.show_all_clusters()
+    window.view.navigator.toggle_all_clusters()
     host.opened = host.opened[:1]
     window.pacer.refresh()
     assert [card.summary.name for card in window.all_clusters.cards.values()] == ["shop-prod"]
 
 
 async def test_space_does_not_pause_a_cluster_behind_the_page_with_all_clusters(window: MainWindow) -> None:
-    window.show_all_clusters()
+    window.view.navigator.toggle_all_clusters()
     window.commands["view.hold"].trigger()
-    window.show_all_clusters()
+    window.view.navigator.toggle_all_clusters()
     assert not window.view.is_paused
 
 

@@ -27,7 +27,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.header import Header, headline_of
 from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from tests.qt.recordings import Until, begin, written
-from tests.qt.scene import SpyMonitor, Story
+from tests.qt.scene import SpyMonitor, Story, show
 from tests.qt.simulated import SimulatedStory
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import EC2
@@ -42,7 +42,7 @@ def view(qtbot: QtBot) -> ViewContext:
 @pytest.fixture
 def header(qtbot: QtBot, view: ViewContext) -> Header:
     """Give a header that is shown."""
-    made = Header(view)
+    made = Header(view, bool, bool)
     qtbot.addWidget(made)
     made.resize(1280, made.height())
     made.show()
@@ -63,7 +63,7 @@ def go_on(story: Story, seconds: int, *lost: str) -> None:
 async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header: Header, view: ViewContext) -> None:
     made = SimulatedStory()
     await made.run(20)
-    view.show(made.story.monitor)
+    show(view, made.story.monitor)
     follower = next(node for node in made.cluster.members() if node != made.leader)
     found = []
     for fault in (Add(), Stop(follower), Start(follower)):
@@ -76,7 +76,7 @@ async def test_headline_is_never_unknown_while_a_member_joins_or_restarts(header
 
 
 def test_a_healthy_cluster_has_a_calm_headline(header: Header, view: ViewContext, live: Story) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     go_on(live, 60)
     header.refresh()
     assert header.headline.text == "Healthy"
@@ -96,7 +96,7 @@ def test_duration_is_that_of_the_view_and_is_left_out_if_it_is_unknown() -> None
 def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     header: Header, view: ViewContext, live: Story, qtbot: QtBot
 ) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     for node in ("node1", "node2", "node3"):
         retry_ns = live.now_ns + 90 * NS
         live.phase(node, Phase.BACKOFF, Cause.TIMEOUT, attempt=4, retry_at_ns=retry_ns)
@@ -115,7 +115,7 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
 def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, story: Story) -> None:
     for node in ("node1", "node2"):
         story.phase(node, Phase.REJECTED, Cause.BAD_CREDENTIALS)
-    view.show(story.monitor)
+    show(view, story.monitor)
     header.refresh()
     assert header.sign_in.isVisible()
     assert not header.reconnect.isVisible()
@@ -126,7 +126,7 @@ def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, 
     heights = {header.height()}
     for theme in (DARK, LIGHT):
         view.set_appearance(theme, TimeStyle.LOCAL)
-        view.show(live.monitor)
+        show(view, live.monitor)
         header.refresh()
         heights.add(header.height())
     live.phase("node1", Phase.BACKOFF, Cause.REFUSED)
@@ -138,8 +138,8 @@ def test_height_does_not_depend_on_the_state(header: Header, view: ViewContext, 
 def test_time_of_a_pause_is_not_cut_in_a_small_window(
     header: Header, view: ViewContext, live: Story, width: int
 ) -> None:
-    view.show(live.monitor)
-    view.pause(True)
+    show(view, live.monitor)
+    view.navigator.pause()
     header.resize(width, header.height())
     QApplication.processEvents()
     assert ":" in header.live.text()
@@ -147,10 +147,10 @@ def test_time_of_a_pause_is_not_cut_in_a_small_window(
 
 
 def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: Story) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     go_on(live, 30)
     paused = QSignalSpy(view.paused)
-    view.pause(True)
+    view.navigator.pause()
     header.refresh()
     before = header.headline
     for _second in range(60):
@@ -159,7 +159,7 @@ def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: S
     header.refresh()
     assert header.headline == before
     assert (header.time.text()[:10], header.live.text()) == ("Paused at ", "Now: Unknown")
-    view.pause(False)
+    view.navigator.go_live()
     header.refresh()
     assert header.headline.text == "Unknown"
     assert paused.count() == 2
@@ -186,12 +186,12 @@ async def test_replay_has_its_own_bar_even_if_the_health_is_the_same(
     story.go_live()
     go_on(story, 40)
     replay = await open_replay(await written(story, until), story.monitor.config, story.now_ns - 5 * NS)
-    view.show(story.monitor)
+    show(view, story.monitor)
     header.refresh()
     QApplication.processEvents()
     painted = PaintedRegion()
     header.installEventFilter(painted)
-    view.show(replay)
+    show(view, replay)
     header.refresh()
     QApplication.processEvents()
     assert header.headline.text == "Healthy"
@@ -205,7 +205,7 @@ def test_warning_is_shown_while_certificates_are_not_verified(header: Header, vi
         config = ClusterConfig(
             "Test", (parse_address("etcds://one"),), Credentials(), tls=Tls(skips_verify=skips_verify)
         )
-        view.show(SpyMonitor(config, lambda: NS))
+        show(view, SpyMonitor(config, lambda: NS))
         assert header.insecure.isVisible() is skips_verify
 
 
@@ -219,13 +219,13 @@ def test_headline_drops_the_domain_that_all_members_share() -> None:
 async def test_domain_that_the_names_leave_out_is_shown_once(header: Header, view: ViewContext) -> None:
     cluster = GalleryCluster(*EC2)
     await cluster.run(12)
-    view.show(cluster.story.monitor)
+    show(view, cluster.story.monitor)
     assert header.domain.text() == "*.eu-west-1.compute.internal"
     assert "compute" not in header.headline.sentence
 
 
 def test_cluster_that_was_just_opened_is_connecting(header: Header, view: ViewContext) -> None:
-    view.show(SpyMonitor(ClusterConfig("Test", (parse_address("etcd://one"),), Credentials()), lambda: NS))
+    show(view, SpyMonitor(ClusterConfig("Test", (parse_address("etcd://one"),), Credentials()), lambda: NS))
     assert header.live.text() == "Connecting"
 
 
@@ -233,7 +233,7 @@ def test_headline_follows_the_system_font_and_a_screen_reader_finds_it(
     header: Header, view: ViewContext, live: Story, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(measures, "text_scale", lambda: 1.5)
-    view.show(live.monitor)
+    show(view, live.monitor)
     header.resize(1300, header.height())
     title = header.heading.title
     assert (title.font().pixelSize(), header.height()) == (42, 186)

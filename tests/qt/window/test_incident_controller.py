@@ -16,7 +16,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.qt.recordings import Until, open_recorder, written
-from tests.qt.scene import NS, START_S, FakeHost, Story
+from tests.qt.scene import NS, START_S, FakeHost, Story, show
 from tests.qt.simulated import SimulatedStory
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
@@ -53,7 +53,7 @@ async def heal(made: SimulatedStory, seconds: int = 70) -> None:
 
 
 async def visit(window: MainWindow, incident: Incident, until: Until) -> None:
-    window.view.incident_requested.emit(incident)
+    window.view.navigator.open_incident(incident)
     await until(lambda: window.view.is_past_incident and window.view.is_replay)
     window.pacer.refresh()
 
@@ -64,7 +64,7 @@ async def past(window: MainWindow, tmp_path: Path, until: Until) -> SimulatedSto
     made, incident = await cut_off(tmp_path / "demo.journal")
     await heal(made)
     await written(made.story, until)
-    window.show_monitor(made.story.monitor)
+    show(window.view, made.story.monitor)
     window.panels.charts.show_graphs(["term"])
     await visit(window, incident, until)
     return made
@@ -95,7 +95,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
     assert window.view.story == story
 
     QTest.keyClick(panels.why.text, Qt.Key.Key_Escape)
-    assert window.shown is past.story.monitor
+    assert window.view.source is past.story.monitor
     assert (window.view.incident, window.view.is_paused) == (None, False)
     assert (panels.title.isVisible(), panels.nodes.isVisible(), panels.side.isVisible()) == (False, True, False)
     assert (panels.charts.shown_keys, panels.charts.range.selected) == (["term"], None)
@@ -106,7 +106,7 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
 async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident_and_play_leaves_it(
     window: MainWindow, until: Until
 ) -> None:
-    story, replay = window.view.story, window.history_controller.replay
+    story, replay = window.view.story, window.view.replay
     assert story is not None
     assert replay is not None
     window.panels.side.close_.click()
@@ -123,7 +123,7 @@ async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident_and_pl
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, until: Until) -> None:
-    incident, bar = window.view.incident, window.history_controller.history
+    incident, bar = window.view.incident, window.panels.history
     assert incident is not None
     await until(lambda: bar.overview is not None and bool(bar.incidents()))
     bar.seek_requested.emit(incident.since_ns - NS)
@@ -133,7 +133,7 @@ async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, u
     QTest.mouseClick(bar, Qt.MouseButton.LeftButton, pos=QPoint(x + 2, 20))
     assert window.view.incident == incident
 
-    window.go_live()
+    window.view.navigator.go_live()
     palette = window.command_controller.palette
     palette.open()
     QTest.keyClicks(palette.focusWidget(), "was partitioned")
@@ -144,9 +144,9 @@ async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, u
 @pytest.mark.slow
 async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) -> None:
     made, incident = await cut_off(None)
-    window.show_monitor(made.story.monitor)
-    window.pause()
-    window.show_incident(incident)
+    show(window.view, made.story.monitor)
+    window.view.navigator.pause()
+    window.view.navigator.open_incident(incident)
     view, panels = window.view, window.panels
     assert (view.is_paused, view.is_past_incident, panels.side.is_open("why")) == (False, False, True)
     assert view.health.headline not in f"{panels.side.title.text()} {panels.why.text.plain_text}"
@@ -157,7 +157,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
     panels.side.close_page()
     assert (view.story, panels.charts.focus) == (None, None)
 
-    window.show_incident(incident)  # without a recording, the view pauses at its time
+    window.view.navigator.open_incident(incident)  # without a recording, the view pauses at its time
     assert (view.is_paused, view.is_past_incident, panels.header.pause.text()) == (True, True, "Go live")
     panels.header.pause.click()
     assert (view.is_paused, view.story) == (False, None)
@@ -175,7 +175,7 @@ async def test_incident_of_an_earlier_run_is_read_from_the_recording(
     later = Story(start_s=later_s, recorder=await open_recorder(path, later_s))
     later.go_live()
     await written(later, until)
-    window.show_monitor(later.monitor)
+    show(window.view, later.monitor)
     await visit(window, incident, until)
     assert window.panels.header.time.text() == "Past incident, 6 hours ago"
     assert "was partitioned" in window.panels.title.title.text()
@@ -190,9 +190,9 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
 ) -> None:
     made, incident = await cut_off(tmp_path / "other.journal")
     await made.story.monitor.close_recording()
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     replay = await open_replay(tmp_path / "other.journal", made.story.monitor.config)
-    window.show_replay(replay)
+    window.view.navigator.open_file(replay)
     await visit(window, incident, until)
     header, story = window.panels.header, window.view.story
     assert (header.time.text(), header.live.text()) == ("Past incident in a recording", "")
@@ -201,15 +201,15 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     assert "Resolved" not in story.period
     assert story.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
     QTest.keyClick(window, Qt.Key.Key_Escape)
-    assert (window.shown, window.view.story) == (replay, None)
+    assert (window.view.source, window.view.story) == (replay, None)
 
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
 async def test_incident_does_not_follow_to_another_cluster(window: MainWindow, live: Story) -> None:
-    before = window.live
+    before = window.view.live
     assert before is not None
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     assert (window.view.story, window.panels.side.isVisible(), window.panels.charts.focus) == (None, False, None)
     await before.close_recording()
 
@@ -230,11 +230,11 @@ async def test_new_incident_is_listed_while_a_past_one_is_shown(
 @pytest.mark.slow
 async def test_opening_an_incident_draws_the_graphs_once(window: MainWindow) -> None:
     made, incident = await cut_off(None)
-    window.show_monitor(made.story.monitor)
+    show(window.view, made.story.monitor)
     QApplication.processEvents()
     charts = window.panels.charts
     updated = QSignalSpy(charts.updated)
-    window.show_incident(incident)
+    window.view.navigator.open_incident(incident)
     QApplication.sendPostedEvents()
     assert updated.count() == 1
     assert [one.area for one in charts.drawn] == [charts.area_of(graph) for graph in charts.graphs]

@@ -8,7 +8,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.mutations import SOURCES, mutated, real
 from tests.core.cluster.test_inconsistent_checkpoint import relayed
-from tests.qt.scene import FakeHost
+from tests.qt.scene import FakeHost, show
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -24,7 +24,7 @@ async def test_window_shows_a_mutated_checkpoint(
         for change, stored in mutated(state, numbers=False):
             # Reports are many, and the fold reads all of them.
             if "/report/" not in change and "/memory/" not in change and (monitor := relayed(state, stored)).is_relayed:
-                window.show_monitor(monitor)
+                show(window.view, monitor)
                 window.pacer.refresh()
                 window.grab()
                 assert window.panels.nodes.tiles.keys() == monitor.state.nodes.keys(), change

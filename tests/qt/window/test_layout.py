@@ -20,7 +20,7 @@ from helios_desktop.qt.window.layout import (
 )
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 from tests.tools.gallery.stage import staged
 from tests.tools.gallery.states import STATES
 
@@ -61,7 +61,7 @@ async def test_timeline_is_beside_the_graphs_in_a_very_wide_window(
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     qtbot.addWidget(window)
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     window.show()
     graphs, splitter = window.panels.charts.parentWidget(), window.panels.timeline.parentWidget()
     timeline = splitter and splitter.parentWidget()

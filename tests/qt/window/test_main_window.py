@@ -33,7 +33,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
 from tests.qt.recordings import Until
-from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.qt.scene import FakeDemo, FakeHost, Story, show
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
 
@@ -54,7 +54,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
 @pytest.fixture
 async def watching(window: MainWindow, live: Story, until: Until) -> MainWindow:
     """Give a window that watches a cluster that is well."""
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     await until(lambda: len(window.panels.nodes.tiles) == 3)
     return window
 
@@ -79,7 +79,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
 ) -> None:
     monkeypatch.setattr(ClusterCheck, "run", pass_all)
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
-    window.show_monitor(None)
+    show(window.view, None)
     assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
     window.start_page.saved_clusters[0].click()
     await until(lambda: open_dialog(window) is not None)
@@ -96,7 +96,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
 async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow, host: FakeHost) -> None:
     gateways = ("https://a.example.com", "b.example.com:8443", "https://c.example.com")
     host.saved_clusters.save(SavedCluster(id="p1", name="R&D", addresses=gateways, environment="PROD"))
-    window.show_monitor(None)
+    show(window.view, None)
     (row,) = window.start_page.saved_clusters
     assert row.accessibleName().startswith("R&D, PROD, 3 servers, a.example.com:443 + 2")
     (action,) = window.command_controller.menus.saved.actions()
@@ -107,7 +107,7 @@ async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
-    window.show_monitor(None)
+    show(window.view, None)
     chosen = window.start_page.saved_clusters[0]
     await until(chosen.isVisible)
     chosen.setFocus()
@@ -118,7 +118,7 @@ async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
 async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
-    window.show_monitor(None)
+    show(window.view, None)
     window.start_page.saved_clusters[0].click()
     await until(lambda: len(host.configs) == 1)
     assert (host.configs[0].name, host.configs[0].credentials.password) == ("prod", "kept")
@@ -127,7 +127,7 @@ async def test_saved_password_is_used_without_asking(window: MainWindow, host: F
 async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
-    window.show_monitor(None)
+    show(window.view, None)
     window.start_page.edit_requested.emit(window.start_page.saved_clusters[0].saved_cluster)
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
@@ -145,7 +145,7 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
 async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.path.parent.mkdir(parents=True, exist_ok=True)
     host.saved_clusters.path.write_text("nonsense")
-    window.show_monitor(None)
+    show(window.view, None)
     assert str(host.saved_clusters.path) in window.start_page.problem.text()
     assert window.start_page.demo.isEnabled()
 
@@ -208,7 +208,7 @@ async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow,
     story = follower()
     story.monitor.config = replace(story.monitor.config, allows_plain_text=True)
     opened = host.open(story)
-    window.show_monitor(story.monitor)
+    show(window.view, story.monitor)
     window.panels.banner.gateways_added.emit("ftp://x")
     await until(lambda: "Unsupported scheme" in window.panels.banner.text)
     assert host.configs == []
@@ -241,7 +241,7 @@ async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, l
 async def test_new_monitor_replaces_the_previous_one(watching: MainWindow, live: Story, until: Until) -> None:
     other = Story()
     other.phase("node1", Phase.CONNECTING)
-    watching.show_monitor(other.monitor)
+    show(watching.view, other.monitor)
     await until(lambda: watching.panels.header.live.text() == "Connecting")
     live.phase("node1", Phase.REJECTED, Cause.NOT_ADMIN)
     watching.pacer.refresh()
@@ -253,11 +253,11 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
 ) -> None:
     assert not watching.panels.demo.isVisible()
     host.demo = demo
-    watching.show_monitor(live.monitor)
+    show(watching.view, live.monitor)
     watching.panels.side.open("demo")
     assert watching.panels.demo.isVisible()
     host.demo = None
-    watching.show_monitor(live.monitor)
+    show(watching.view, live.monitor)
     assert not watching.panels.demo.isVisible()
 
 
@@ -352,7 +352,7 @@ async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> 
 async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: MainWindow) -> None:
     story = Story(environment="")
     story.go_live()
-    window.show_monitor(story.monitor)
+    show(window.view, story.monitor)
     assert window.panels.header.badge.text() == ""
     text = '{"type":"pong","timestamp":"2023-11-14T22:13:20Z","boot":"a","simulated":true,"seq":1,"prev":0}'
     story.see(Observation("node1", 1, story.now_ns, Kind.FRAME, text))
@@ -396,7 +396,7 @@ async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
     host.settings.file.path.write_text("[window]\nthme = 1\ntims = 2\n", "utf-8")
     host.settings.reload()
     assert "line 2: Unknown key “thme”; did you mean “theme”? And 1 more." in window.panels.banner.text
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     assert window.panels.banner.isVisible()
     host.settings.file.path.write_text(text, "utf-8")
     host.settings.reload()
@@ -440,7 +440,7 @@ async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
     watching: MainWindow, live: Story, host: FakeHost, demo: FakeDemo
 ) -> None:
     host.demo = demo
-    watching.show_monitor(live.monitor)
+    show(watching.view, live.monitor)
     assert nameless(watching) == []
     own = (watching.panels.timeline.header, watching.panels.demo, watching.panels.header)
     for panel in own:
@@ -467,7 +467,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
     watching: MainWindow, host: FakeHost, live: Story, settings: QSettings
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
-    watching.show_monitor(live.monitor)
+    show(watching.view, live.monitor)
     QTest.keyClick(watching, Qt.Key.Key_K, Qt.KeyboardModifier.ControlModifier)
     palette = watching.command_controller.palette
     rows = (palette.model.entry(row) for row in range(palette.model.rowCount()))
@@ -522,7 +522,7 @@ async def test_deleted_window_leaks_nothing(
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     window.close()
     await window.shut_down()
     window.deleteLater()

@@ -3,7 +3,7 @@
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.qt.commands.palette_entries import Titles, action_entries
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import Story
+from tests.qt.scene import Story, show
 from tests.qt.window.test_main_window import watching, window
 
 __all__ = ["watching", "window"]
@@ -15,9 +15,9 @@ async def test_selection_and_filter_do_not_follow_to_another_cluster(watching: M
     watching.view.open_node("node2")
     panels.timeline.header.choose(EventFilter(nodes=frozenset({"node2"}), types=frozenset({"error"})))
     panels.charts.range.select(live.now_s - 10, live.now_s)
-    watching.show_monitor(live.monitor)
+    show(watching.view, live.monitor)
     assert (watching.view.node, panels.timeline.header.filter.nodes) == ("node2", frozenset({"node2"}))
-    watching.show_monitor(other.monitor)
+    show(watching.view, other.monitor)
     assert (watching.view.node, panels.side.isHidden(), panels.charts.range.selected) == (None, True, None)
     assert (panels.timeline.header.filter, panels.timeline.header.search.text()) == (EventFilter(), "")
 

@@ -11,7 +11,7 @@ from helios_desktop.core.system.version import program_version
 from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
-from tests.qt.scene import Story
+from tests.qt.scene import Story, show
 from tests.qt.window.test_main_window import watching, window
 
 __all__ = ["watching", "window"]
@@ -69,7 +69,7 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
 
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: Story) -> None:
     live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
-    watching.show_monitor(live.monitor)
+    show(watching.view, live.monitor)
     watching.show_all_clusters()
     assert watching.panels.banner.text == ""
     watching.show_page()

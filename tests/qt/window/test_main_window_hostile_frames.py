@@ -15,7 +15,7 @@ from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.core.sources.helios.captured import captured_frames
 from tests.examples import IS_FUZZING
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 
 pytestmark = pytest.mark.qt_log_ignore(".*", extend=True)
 
@@ -53,7 +53,7 @@ async def test_hostile_messages_do_not_break_any_panel(
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.resize(1500, 1000)
     window.show()
-    window.show_monitor(story.monitor)
+    show(window.view, story.monitor)
     graphs, timeline = window.panels.charts, window.panels.timeline
     timeline.header.choose_tab(Tab.ALL)
     for step in range(30):

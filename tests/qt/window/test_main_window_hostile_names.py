@@ -10,7 +10,7 @@ from helios_desktop.core.model.observation import Phase
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 
 PICTURE = "<img src='//host/share/a.png'>"
 NODES = [f"{PICTURE}{number}" for number in (1, 2, 3)]
@@ -51,7 +51,7 @@ async def test_no_name_is_taken_for_markup(
 ) -> None:
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
-    window.show_monitor(story.monitor)
+    show(window.view, story.monitor)
     report_all(story)
     graphs, timeline = window.panels.charts, window.panels.timeline
     timeline.header.choose_tab(Tab.ALL)

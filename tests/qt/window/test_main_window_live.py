@@ -18,7 +18,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
 from tests.qt.recordings import Until
-from tests.qt.scene import FakeHost
+from tests.qt.scene import FakeHost, show
 
 
 @pytest.mark.slow
@@ -40,7 +40,7 @@ async def test_failover_and_lost_gateway_are_shown(
         )
         monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
         running = asyncio.create_task(monitor.run())
-        window.show_monitor(monitor)
+        show(window.view, monitor)
         panels = window.panels
         await until(lambda: panels.header.headline.text == "Healthy")
         assert panels.header.live.text() == "Live"

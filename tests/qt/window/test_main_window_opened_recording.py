@@ -41,7 +41,7 @@ def show(window: MainWindow, tmp_path: Path) -> Open:
 
     async def open_and_show(path: Path) -> Replay:
         replay, _sentence = await Opener(tmp_path).open(path, 1)
-        window.show_replay(replay)
+        window.view.navigator.open_file(replay)
         window.pacer.refresh()
         return replay
 
@@ -67,8 +67,8 @@ async def test_recording_with_damaged_metadata_is_shown(
     with closing(sqlite3.connect(path)) as connection, connection:
         connection.execute(change)
     replay = await show(path)
-    assert window.shown is replay
-    await until(lambda: window.history_controller.history.overview is not None)
+    assert window.view.source is replay
+    await until(lambda: window.panels.history.overview is not None)
     window.commands["recording.save"].trigger()
 
 

@@ -13,7 +13,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
 from tests.qt.recordings import Until, journal, written
-from tests.qt.scene import NS, FakeHost, SpyMonitor, Story
+from tests.qt.scene import NS, FakeHost, SpyMonitor, Story, show
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -55,13 +55,13 @@ def recording_monitor(status: RecordingStatus | None) -> RecordingMonitor:
 async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_path: Path, until: Until) -> None:
     story = await journal(tmp_path / "demo.journal")
     await written(story, until)
-    window.show_monitor(story.monitor)
+    show(window.view, story.monitor)
     assert window.panels.header.live.toolTip().endswith(f"kB recorded in {tmp_path / 'demo.journal'}")
     await story.monitor.close_recording()
 
 
 async def test_live_in_the_header_opens_the_node_with_the_worst_connection(window: MainWindow, live: Story) -> None:
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     window.panels.header.live.click()
     assert window.view.node == "node1"
     live.phase("node3", Phase.BACKOFF)

@@ -9,7 +9,7 @@ from PySide6.QtWidgets import QApplication
 
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
@@ -22,10 +22,10 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
     rng, expected = random.Random(seed), None
     steps: list[Callable[[MainWindow], object]] = [
         lambda window: window.resize(rng.randrange(640, 1_200), rng.randrange(480, 700)),
-        lambda window: window.show_monitor(None),
-        lambda window: window.show_monitor(live.monitor),
-        lambda window: window.show_all_clusters(),
-        lambda window: window.show_start_page(),
+        lambda window: show(window.view, None),
+        lambda window: show(window.view, live.monitor),
+        lambda window: window.view.navigator.toggle_all_clusters(),
+        lambda window: window.view.navigator.show_start_page(),
         lambda window: window.commands["window.full"].trigger(),
         lambda window: window.panels.charts.toggle(rng.choice(["latency", "commit_rate", "term"])),
         lambda window: window.panels.charts.range.follow(rng.choice([300, 3_600])),

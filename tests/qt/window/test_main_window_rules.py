@@ -10,7 +10,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.layout import tab_stops
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
-from tests.qt.scene import FakeHost, Story
+from tests.qt.scene import FakeHost, Story, show
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -22,7 +22,7 @@ async def test_tab_order_is_the_reading_order(
     qtbot.addWidget(window)
     window.resize(1280, 800)
     window.show()
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     window.activateWindow()
     await until(window.isActiveWindow)
     window.grab()  # so that everything has its place
@@ -51,8 +51,8 @@ async def test_graphs_can_be_read_as_a_table(
     qtbot.addWidget(window)
     window.resize(1280, 1000)
     window.show()
-    window.show_monitor(recorded.monitor)
-    await until(lambda: bool(window.history_controller.history.accessibleDescription()))
+    show(window.view, recorded.monitor)
+    await until(lambda: bool(window.panels.history.accessibleDescription()))
     window.commands["graphs.table"].trigger()
     (table,) = (table for table in window.findChildren(QTableView) if table.isVisible())
     assert table.accessibleName()

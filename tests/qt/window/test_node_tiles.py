@@ -13,7 +13,7 @@ from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.node_tiles import NodeTiles
 from helios_desktop.qt.wording.tile_text import TileValue
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
-from tests.qt.scene import Story
+from tests.qt.scene import Story, show
 from tests.qt.simulated import SimulatedStory
 
 
@@ -34,7 +34,7 @@ def nodes(qtbot: QtBot, view: ViewContext) -> NodeTiles:
 
 
 def test_leader_has_no_time_if_its_election_was_not_seen(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     nodes.refresh()
     assert list(nodes.tiles) == ["node1", "node2", "node3"]
     leader = nodes.tiles["node1"].tile
@@ -51,7 +51,7 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     leader = made.leader
     await made.fault(Stop(leader) if fault is Stop else Partition((leader,)))
     await made.run(30)
-    view.show(made.story.monitor)
+    show(view, made.story.monitor)
     nodes.refresh()
     assert list(nodes.tiles) == ["node1", "node2", "node3"]
     first, second = nodes.tiles[leader], nodes.tiles[made.leader]
@@ -66,7 +66,7 @@ async def test_the_node_in_trouble_keeps_its_place_and_numbers(
     for _second in range(42):
         made.story.now_s += 1
         made.story.tick()
-    view.show(made.story.monitor)
+    show(view, made.story.monitor)
     nodes.refresh()
     assert first.tile.state == ("was unreachable" if fault is Stop else "was partitioned")
     assert second.tile.state == "was leader"
@@ -76,7 +76,7 @@ def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, vi
     for _second in range(42):
         live.now_s += 1
         live.tick()
-    view.show(live.monitor)
+    show(view, live.monitor)
     nodes.refresh()
     tile = nodes.tiles["node1"].tile
     assert (tile.state, tile.is_past) == ("was leader", True)
@@ -84,7 +84,7 @@ def test_old_reports_show_the_last_known_role_and_their_age(nodes: NodeTiles, vi
 
 
 def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: ViewContext, live: Story) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     nodes.refresh()
     tile = nodes.tiles["node2"]
     QTest.mouseClick(tile, Qt.MouseButton.LeftButton)
@@ -95,7 +95,7 @@ def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: Vi
 
 def test_many_nodes_share_the_width_in_rows(nodes: NodeTiles, view: ViewContext) -> None:
     made = SimulatedStory(nodes=9)
-    view.show(made.story.monitor)
+    show(view, made.story.monitor)
     nodes.refresh()
     QApplication.processEvents()
     places = [tile.geometry() for tile in nodes.tiles.values()]
@@ -107,7 +107,7 @@ def test_many_nodes_share_the_width_in_rows(nodes: NodeTiles, view: ViewContext)
 def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
     qtbot: QtBot, nodes: NodeTiles, view: ViewContext, live: Story
 ) -> None:
-    view.show(live.monitor)
+    show(view, live.monitor)
     live.sent_subscribe("node1", ALL_TOPICS - {Topic.UPTIME})
     nodes.refresh()
     (link,) = (link for link in nodes.tiles["node2"].links if link.isVisible())

@@ -11,7 +11,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import MIN_PX
 from tests.qt.recordings import Until
-from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.qt.scene import FakeDemo, FakeHost, Story, show
 
 pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)]
 
@@ -23,7 +23,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: 
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.resize(1280, 800)
     made.show()
-    made.show_monitor(live.monitor)
+    show(made.view, live.monitor)
     yield made
     made.close()
     await made.shut_down()
@@ -93,7 +93,7 @@ async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
     assert window.panels.side.width() == MIN_PX
     window.panels.faults.click()
     assert window.panels.side.isHidden()
-    window.show_monitor(None)
+    show(window.view, None)
     assert window.panels.faults.isHidden()
 
 
@@ -105,7 +105,7 @@ async def test_escape_closes_the_panel_wherever_the_focus_is(window: MainWindow)
 
 
 async def test_escape_ends_a_pause_after_it_has_closed_the_panel(window: MainWindow) -> None:
-    window.pause()
+    window.view.navigator.pause()
     window.panels.show_why()
     QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
     assert (window.panels.side.isHidden(), window.view.is_paused) == (True, True)
@@ -132,5 +132,5 @@ async def test_faults_are_offered_only_for_the_demo(window: MainWindow, host: Fa
     action = window.commands["panel.demo"]
     assert action.isEnabled()
     host.demo = None
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     assert not action.isEnabled()

@@ -14,7 +14,7 @@ from helios_desktop.qt.clusters.saved_clusters import add_recording, recent_reco
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, journal
-from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.qt.scene import FakeDemo, FakeHost, Story, show
 
 pytestmark = pytest.mark.slow(keep_every=3)
 
@@ -102,13 +102,13 @@ async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: Fa
 
 
 async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: MainWindow, live: Story) -> None:
-    window.show_monitor(live.monitor)
+    show(window.view, live.monitor)
     for go_back in (window.start_page.back.click, lambda: QTest.keyClick(window, Qt.Key.Key_Escape)):
         window.commands["clusters.manage"].trigger()
         assert (window.start_page.back.isVisible(), window.start_page.back.text()) == (True, "Back to Demo")
         go_back()
         assert window.panels.isVisible()
-    window.show_monitor(None)
+    show(window.view, None)
     assert window.start_page.back.isHidden()
 
 
@@ -162,9 +162,9 @@ async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     window: MainWindow, host: FakeHost, recorded: Story, until: Until
 ) -> None:
     host.demo = FakeDemo()
-    window.show_monitor(recorded.monitor)
+    show(window.view, recorded.monitor)
     host.demo = None
-    window.show_monitor(None)
+    show(window.view, None)
     await until(lambda: bool(window.start_page.recordings))
     window.start_page.recordings[0].click()
     await until(lambda: host.recordings == [recorded.monitor.history])

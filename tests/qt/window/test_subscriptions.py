@@ -23,7 +23,7 @@ from tests.qt.simulated import SimulatedStory
 
 
 def header_of(qtbot: QtBot, view: ViewContext) -> Header:
-    header = Header(view)
+    header = Header(view, bool, bool)
     qtbot.addWidget(header)
     header.resize(1280, 124)
     header.show()

@@ -76,7 +76,7 @@ async def measure(window: MainWindow, host: WindowHost, port: int, messages: int
     watcher = Watcher(window)
     target = ClusterConfig("bench", (Address("http", "127.0.0.1", port),), Credentials(token="bench"))
     assert await host.connect(target) is None
-    monitor = window.live
+    monitor = window.view.live
     assert isinstance(monitor, Monitor)
     await _until(lambda: _seen(monitor) > 0)
     await asyncio.sleep(SETTLE_S)

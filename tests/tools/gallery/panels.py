@@ -149,7 +149,9 @@ def _past_incident(part: Find) -> Find:
         assert view.source is not None
         log = view.source.log
         bodies = (log[number].body for number in range(log.first, log.end))
-        stage.window.show_incident(next(one for one in bodies if isinstance(one, Incident) and one.until_ns))
+        stage.window.view.navigator.open_incident(
+            next(one for one in bodies if isinstance(one, Incident) and one.until_ns)
+        )
         await until(lambda: view.is_replay)
         await stage.settle()
         return await part(stage)
@@ -162,8 +164,8 @@ async def _logs(stage: Stage) -> QWidget:
     window, folder = stage.window, stage.host.saved_clusters.path.parent
     path = as_recording([REAL / "stops.tar.xz"], folder, lambda _done: None, lambda: False)
     replay, _sentence = await Opener(folder).open(path, 0)
-    window.show_replay(replay)
-    window.incidents.show_worst()
+    window.view.navigator.open_file(replay)
+    window.view.navigator.open_worst_incident()
     await until(lambda: window.view.is_past_incident)
     return window
 
@@ -193,7 +195,7 @@ async def _node(stage: Stage) -> QWidget:
 
 
 async def _all_clusters(stage: Stage) -> QWidget:
-    stage.window.show_all_clusters()
+    stage.window.view.navigator.toggle_all_clusters()
     return stage.window.all_clusters
 
 
@@ -252,7 +254,7 @@ SHOWN: Final = (
     Panel(FRAME, "All clusters", AllClusters, _all_clusters, SOME | {"no-quorum"}),
     Panel(FRAME, "Header", Header, _of(lambda stage: stage.window.panels.header)),
     Panel(FRAME, "Banner", Banner, _of(lambda stage: stage.window.panels.banner)),
-    Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.history_controller.history)),
+    Panel(FRAME, "History", HistoryBar, _of(lambda stage: stage.window.panels.history)),
     Panel(PANELS, "Nodes", NodeTiles, _of(lambda stage: stage.window.panels.nodes)),
     Panel(PANELS, "Graphs", GraphsPanel, _of(lambda stage: stage.window.panels.charts)),
     Panel(PANELS, "More graphs", GraphList, _of(lambda stage: stage.window.panels.graph_list)),

@@ -19,7 +19,7 @@ from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
 from tests.qt.recordings import open_recorder, written
-from tests.qt.scene import NS, FakeDemo, FakeHost
+from tests.qt.scene import NS, FakeDemo, FakeHost, show
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import State
 
@@ -54,11 +54,11 @@ class Stage:
         """Close what was opened, and bring the window back to what it was."""
         self.window.view.open_node(None)
         if self.window.view.is_past_incident:
-            self.window.go_live()
+            self.window.view.navigator.go_live()
         if isinstance(shown, SidePanel):
             shown.hide()
         elif isinstance(shown, AllClusters) and self.cluster is not None:
-            self.window.show_page()
+            self.window.view.navigator.go_back()
         elif shown.window() is not self.window or isinstance(shown, Palette):
             shown.close()
         elif self.window.size() != self.size or self.window.isFullScreen():
@@ -154,16 +154,16 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     if lost := numbers.get("leader_lost"):
         story.monitor.put_note(new_note("Who pulled the plug?", story.now_ns, log[lost].at_ns, event=lost))
     await written(story, until)
-    window.show_monitor(story.monitor)
+    show(window.view, story.monitor)
     if state.selects:
         window.panels.charts.event_activated.emit(numbers[state.selects])
     match state.then:
         case "hold":
-            window.pause()
+            window.view.navigator.pause()
             await cluster.run(state.goes_on_s)
         case "replay":
-            window.history_controller.history.seek_requested.emit(story.now_ns - 17 * NS)
-            await until(lambda: window.history_controller.replay is not None)
+            window.view.navigator.seek(story.now_ns - 17 * NS)
+            await until(lambda: window.view.replay is not None)
         case "faults":
             window.panels.side.open("demo")
         case _:

@@ -257,7 +257,7 @@ class Hand:
         if incidents := [body for body in bodies if isinstance(body, Incident)]:
             incident = self._rng.choice(incidents)
             self._say(f"open an incident that {'lasts' if incident.until_ns is None else 'is over'}")
-            window.show_incident(incident)
+            window.view.navigator.open_incident(incident)
 
     def _answer(self, chooser: QFileDialog) -> None:
         """Name a file, or none. What stands in the dialog is Qt's, and so are the faults of its list."""

@@ -20,7 +20,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, events_of, written
-from tests.qt.scene import NS, FakeDemo, FakeHost, SpyMonitor, Story
+from tests.qt.scene import NS, FakeDemo, FakeHost, SpyMonitor, Story, show
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -37,7 +37,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story:
     host.demo = FakeDemo()
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.show()
-    made.show_monitor(story.monitor)
+    show(made.view, story.monitor)
     yield made
     made.close()
     await made.shut_down()
@@ -47,14 +47,14 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story:
 @pytest.fixture
 async def replaying(window: MainWindow, story: Story, until: Until) -> MainWindow:
     """Give the same, gone back to the middle of the second run."""
-    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
-    await until(lambda: window.history_controller.replay is not None)
+    window.view.navigator.seek(story.now_ns - 30 * NS)
+    await until(lambda: window.view.replay is not None)
     return window
 
 
 def replay_of(window: MainWindow) -> Replay:
     """Give the replay that is shown."""
-    replay = window.history_controller.replay
+    replay = window.view.replay
     assert replay is not None
     return replay
 
@@ -74,8 +74,8 @@ def is_at(window: MainWindow, at_ns: int) -> bool:
 
 @pytest.mark.slow
 async def test_scrubbing_shows_the_past_while_live_goes_on(replaying: MainWindow, story: Story) -> None:
-    assert replaying.shown is replay_of(replaying)
-    assert replaying.live is story.monitor
+    assert replaying.view.source is replay_of(replaying)
+    assert replaying.view.live is story.monitor
     assert replay_of(replaying).state.health.leader == "node1"
     assert story.monitor.state.health.leader == "node2"
     story.now_s += 5
@@ -90,14 +90,14 @@ async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying:
     assert replaying.windowTitle() == "REPLAY · Demo [DEMO] · Helios"
     header = replaying.panels.header
     assert header.badge.text() == "REPLAY"
-    assert replaying.history_controller.history.controls.isVisible()
+    assert replaying.panels.history.controls.isVisible()
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
 
 
 @pytest.mark.slow
 async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow, story: Story, until: Until) -> None:
     at_ns = story.now_ns - 12 * NS
-    replaying.history_controller.history.seek_requested.emit(at_ns)
+    replaying.view.navigator.seek(at_ns)
     await until(lambda: is_at(replaying, at_ns))
     replaying.pacer.refresh()
     assert replaying.panels.header.time.text() == "2023-11-14 22:15:20.000 UTC"
@@ -114,9 +114,9 @@ async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story,
             replaying.panels.header.pause.click()
         case "menu":
             replaying.commands["view.live"].trigger()
-    assert replaying.shown is story.monitor
+    assert replaying.view.source is story.monitor
     assert replaying.windowTitle() == "Demo [DEMO] · Helios"
-    assert not replaying.history_controller.history.controls.isVisible()
+    assert not replaying.panels.history.controls.isVisible()
     assert replaying.panels.header.badge.text() == "DEMO"
 
 
@@ -125,20 +125,20 @@ async def test_going_live_cancels_a_replay_that_is_being_opened(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
+    window.view.navigator.seek(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
     QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     opened.may_end.set()
     await until(lambda: opened.closed == 1)
-    assert window.shown is story.monitor
+    assert window.view.source is story.monitor
     # The history bar dragged back to its end means the present, too.
     opened.may_end.clear()
-    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
+    window.view.navigator.seek(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 2)
-    window.history_controller.history.seek_requested.emit(story.now_ns)
+    window.view.navigator.seek(story.now_ns)
     opened.may_end.set()
     await until(lambda: opened.closed == 2)
-    assert window.shown is story.monitor
+    assert window.view.source is story.monitor
 
 
 @pytest.mark.slow
@@ -146,11 +146,11 @@ async def test_seek_while_a_replay_is_being_opened_is_applied(
     window: MainWindow, story: Story, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     opened = watch_opening(monkeypatch)
-    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
+    window.view.navigator.seek(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
-    window.history_controller.history.seek_requested.emit(story.now_ns - 10 * NS)
+    window.view.navigator.seek(story.now_ns - 10 * NS)
     opened.may_end.set()
-    await until(lambda: window.history_controller.replay is not None and is_at(window, story.now_ns - 10 * NS))
+    await until(lambda: window.view.replay is not None and is_at(window, story.now_ns - 10 * NS))
 
 
 @pytest.mark.slow
@@ -166,20 +166,20 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
     window.panels.timeline.header.choose_tab(Tab.ALL)
     window.panels.charts.event_activated.emit(lost)
     await until(lambda: chosen() == (lost, "leader_lost"))
-    window.history_controller.history.seek_requested.emit(story.now_ns - 30 * NS)
-    await until(lambda: window.history_controller.replay is not None)
+    window.view.navigator.seek(story.now_ns - 30 * NS)
+    await until(lambda: window.view.replay is not None)
     await until(lambda: chosen() == (lost, "leader_lost"))
     assert is_at(window, story.now_ns - 30 * NS)
     window.panels.charts.event_activated.emit(elected)
     await until(lambda: chosen() == (elected, "leader_change"))
     QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     await until(lambda: chosen() == (elected, "leader_change"))
-    assert window.shown is story.monitor
+    assert window.view.source is story.monitor
     assert not window.view.is_paused
     # Numbers of another file are of other events.
-    window.show_monitor(Story(name="other").monitor)
+    show(window.view, Story(name="other").monitor)
     assert chosen() == (None, "")
-    window.show_monitor(story.monitor)
+    show(window.view, story.monitor)
     assert chosen() == (None, "")
 
 
@@ -187,10 +187,10 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
 async def test_a_recording_without_anything_live_is_closed_instead(
     window: MainWindow, story: Story, tmp_path: Path
 ) -> None:
-    window.show_monitor(None)
+    show(window.view, None)
     assert story.monitor.history is not None
-    window.show_replay(await open_replay(story.monitor.history, story.monitor.config))
-    play = window.history_controller.history.controls.play
+    window.view.navigator.open_file(await open_replay(story.monitor.history, story.monitor.config))
+    play = window.panels.history.controls.play
     assert window.panels.header.pause.text() == "Close recording"
     assert play.isEnabled()
     await replay_of(window).seek(2**62)
@@ -198,7 +198,7 @@ async def test_a_recording_without_anything_live_is_closed_instead(
     assert not play.isEnabled()
     QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
     assert window.pages.currentWidget() is window.start_page
-    assert window.shown is None
+    assert window.view.source is None
 
 
 class SameJournal(SpyMonitor):
@@ -219,17 +219,17 @@ async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
     successor = SameJournal(story.monitor.config, lambda: story.now_ns)
     successor.journal = story.monitor.history
     replay = replay_of(replaying)
-    replaying.show_monitor(successor)
-    assert (replaying.shown, replaying.live) == (replay, successor)
+    show(replaying.view, successor)
+    assert (replaying.view.source, replaying.view.live) == (replay, successor)
     replaying.commands["view.live"].trigger()
-    assert replaying.shown is successor
+    assert replaying.view.source is successor
 
 
 @pytest.mark.slow
 async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> None:
     other = Story(name="other", environment="")
-    replaying.show_monitor(other.monitor)
-    assert replaying.history_controller.replay is None
+    show(replaying.view, other.monitor)
+    assert replaying.view.replay is None
     assert replaying.windowTitle() == "other · Helios"
 
 
@@ -248,7 +248,7 @@ async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: S
     replay.jumped = count_jump
     first_ns, last_ns = replay.first_ns, story.now_ns - 5 * NS
     for part in range(200, -1, -1):
-        replaying.history_controller.history.seek_requested.emit(first_ns + (last_ns - first_ns) * part // 200)
+        replaying.view.navigator.seek(first_ns + (last_ns - first_ns) * part // 200)
     await until(lambda: is_at(replaying, first_ns))
     assert len(jumps) <= 3
 
@@ -273,7 +273,7 @@ async def test_space_plays_and_pauses_and_arrows_step_from_event_to_event(replay
 
 @pytest.mark.slow
 async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying: MainWindow, until: Until) -> None:
-    replay, strip = replay_of(replaying), replaying.history_controller.history
+    replay, strip = replay_of(replaying), replaying.panels.history
     await until(lambda: "Leader" in strip.accessibleDescription())
     strip.setFocus()
     before_ns, span_ns = replay.now_ns(), strip.scale.span_ns
@@ -298,9 +298,9 @@ async def test_replay_plays_to_the_end_at_1000_times_the_speed(
     replaying: MainWindow, story: Story, until: Until
 ) -> None:
     replay = replay_of(replaying)
-    replaying.history_controller.history.seek_requested.emit(0)
+    replaying.view.navigator.seek(0)
     await until(lambda: replay.now_ns() == replay.first_ns)
-    controls = replaying.history_controller.history.controls
+    controls = replaying.panels.history.controls
     controls.speed_chosen.emit(1000)
     assert replay.speed == 1000
     controls.play.click()
@@ -354,7 +354,7 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     QTest.keyClick(replaying, Qt.Key.Key_R, Qt.KeyboardModifier.ControlModifier)
     replaying.panels.banner.reconnect_requested.emit()
     replaying.panels.banner.sign_in_requested.emit()
-    assert replaying.history_controller.replay is not None
+    assert replaying.view.replay is not None
     assert (story.monitor.asked, story.monitor.reconnects, story.monitor.disconnects) == ([], 0, 0)
     assert (demo.faults, host.configs, host.demos) == ([], [], 0)
 
@@ -366,13 +366,13 @@ async def test_past_connection_problem_is_shown_without_actions(window: MainWind
     story.now_s += 5
     story.tick()
     await written(story, until)
-    window.history_controller.history.seek_requested.emit(story.now_ns - 3 * NS)
-    await until(lambda: window.history_controller.replay is not None)
+    window.view.navigator.seek(story.now_ns - 3 * NS)
+    await until(lambda: window.view.replay is not None)
     window.pacer.refresh()
     assert window.panels.banner.isVisible()
     assert not window.panels.banner.sign_in.isVisible()
     assert not window.panels.banner.reconnect.isVisible()
-    window.go_live()
+    window.view.navigator.go_live()
     window.pacer.refresh()
     assert window.panels.header.sign_in.isVisible()
 
@@ -411,7 +411,7 @@ async def test_error_opening_a_recording_is_shown_in_the_window(
 async def test_the_first_page_and_the_menu_ask_for_a_recording(
     window: MainWindow, until: Until, tmp_path: Path, host: FakeHost
 ) -> None:
-    window.show_monitor(None)
+    show(window.view, None)
     window.start_page.recording.click()
     await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(QFileDialog)))
     dialog = next(dialog for dialog in window.findChildren(QFileDialog) if dialog.isVisible())
@@ -433,11 +433,11 @@ async def test_a_file_that_breaks_while_it_is_replayed_is_shown_and_live_stays(
     path = replay_of(replaying).history
     await story.monitor.close_recording()
     spoil(path)
-    replaying.history_controller.history.seek_requested.emit(0)
+    replaying.view.navigator.seek(0)
     await until(replaying.panels.banner.isVisible)
     assert path.name in replaying.panels.banner.text
-    replaying.go_live()
-    assert replaying.shown is story.monitor
+    replaying.view.navigator.go_live()
+    assert replaying.view.source is story.monitor
 
 
 class Opening:

@@ -1,0 +1,298 @@
+"""The one owner of what the window shows."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from msgspec.structs import replace
+from PySide6.QtCore import QObject, Signal
+
+from helios_desktop.core.cluster.incidents.story import incident_story
+from helios_desktop.core.journal.errors import FAILURES
+from helios_desktop.core.journal.files import unreadable
+from helios_desktop.core.model.event_filter import EventFilter
+from helios_desktop.core.model.event_types import INCIDENT_TYPES
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.timestamps import NS
+from helios_desktop.core.monitor.cluster_source import ClusterSource
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.monitor.monitor import Monitor
+from helios_desktop.core.recordings.recorded_incidents import read_incident_rows
+from helios_desktop.core.recordings.replay import Replay, open_replay
+from helios_desktop.core.recordings.state_at import EmptyError
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.core.system.threads import in_thread
+from helios_desktop.qt import shown as transitions
+from helios_desktop.qt.shown import AllClusters, File, Live, Shown, ShownIncident, StartPage
+
+_AT_END_NS: Final = NS
+"""A seek this close to the present keeps the live view."""
+_MAX_EVENTS: Final = 2_000
+"""This many events about incidents are searched for the end of an incident, or for the worst."""
+
+
+class Navigator(QObject):
+    """Holds `shown`, and has the only methods that change it. It owns the open replay: call `shut_down` at the end.
+
+    What has to read a file runs as a task, one at a time. Of those that wait only the latest is kept, and the result
+    of one is dropped if the user has gone elsewhere meanwhile.
+    """
+
+    changed = Signal(object)
+    """`shown` has changed. The argument is its value before."""
+    moved = Signal(bool)
+    """The replay shows another time. True if its events and series were replaced."""
+    present_requested = Signal()
+    """The user asked for the present, so rows and axes that were scrolled or zoomed follow it again."""
+    incident_opened = Signal()
+    """An incident was opened, perhaps the one that was shown already."""
+    worst_opened = Signal()
+    """The incident that was just opened is the result of `open_worst_incident`."""
+    event_reached = Signal(object)
+    """The replay was moved to the event with this number."""
+    stop_requested = Signal(object)
+    """The user has closed this `OpenCluster`, which its owner must stop monitoring."""
+    failed = Signal(str)
+    """A file cannot be read. The argument is a sentence for the user."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._shown: Shown = StartPage()
+        self._next: Callable[[], Awaitable[None]] | None = None
+        self._is_reading = False
+        self._is_wanted = False  # whether the user still waits for what is being read
+        self._tasks = Tasks()
+
+    @property
+    def shown(self) -> Shown:
+        """What the window shows."""
+        return self._shown
+
+    @property
+    def source(self) -> Monitor | Replay | None:
+        """The data that the panels draw."""
+        return transitions.source_of(self._shown)
+
+    @property
+    def cluster(self) -> OpenCluster | None:
+        """The open cluster whose present or past the panels draw; None for a file."""
+        live = transitions.live_of(self._shown)
+        return None if live is None or isinstance(transitions.content_of(self._shown), File) else live.cluster
+
+    @property
+    def live(self) -> Monitor | None:
+        """The monitor of `cluster`."""
+        live = transitions.live_of(self._shown)
+        return None if live is None or self.cluster is None else live.monitor
+
+    @property
+    def incident(self) -> ShownIncident | None:
+        """The incident that the user has opened."""
+        content = transitions.content_of(self._shown)
+        return None if content is None else content.incident
+
+    def show(self, cluster: OpenCluster) -> None:
+        """Show an open cluster."""
+        self._go(transitions.with_cluster(self._shown, cluster))
+
+    def show_start_page(self) -> None:
+        """Show the saved clusters."""
+        self._go(StartPage(transitions.content_of(self._shown)))
+
+    def toggle_all_clusters(self) -> None:
+        """Show the page with all open clusters, or return from it."""
+        shown = self._shown
+        self._go(
+            transitions.closed(shown) if isinstance(shown, AllClusters) else AllClusters(transitions.content_of(shown))
+        )
+
+    def follow_clusters(self, clusters: Sequence[OpenCluster]) -> None:
+        """Follow a change of the open clusters, or of their monitors."""
+        if (shown := transitions.with_open_clusters(self._shown, clusters)) is not self._shown:
+            self._go(shown)
+
+    def open_file(self, replay: Replay, path: Path | None = None) -> None:
+        """Show a recording, and close it when something else is shown. `path` is the file that the user named."""
+        self._go(transitions.with_file(self._shown, replay, path))
+
+    def pause(self) -> None:
+        """Hold the present. Monitoring continues."""
+        self._go(transitions.paused(self._shown))
+
+    def go_live(self) -> None:
+        """Return to the present."""
+        self._go(transitions.present(self._shown))
+        self.present_requested.emit()
+
+    def go_back(self) -> None:
+        """Leave a page, a past incident, a pause or the past of a cluster. Never close a file or a cluster."""
+        is_leaving_past = not isinstance(self._shown, transitions.Page | File)
+        self._go(transitions.escaped(self._shown))
+        if is_leaving_past:
+            self.present_requested.emit()
+
+    def close(self) -> None:
+        """Close what is in front, and nothing else."""
+        if isinstance(self._shown, Live):
+            self.stop_requested.emit(self._shown.cluster)
+        elif isinstance(self._shown, File):
+            self.go_live()
+        else:
+            self.go_back()
+
+    def seek(self, at_ns: int) -> None:
+        """Go to this time, in the file or in the journal of the live cluster."""
+        self._leave_past_incident()
+        source = self.source
+        if isinstance(source, Replay) or (source is not None and at_ns < source.now_ns() - _AT_END_NS):
+            self._read(partial(self._seek, at_ns))
+        else:
+            self._go(self._shown)  # a drag has come back to the present before the journal was open
+
+    def seek_event(self, number: int) -> None:
+        """Go to the time of this event, if a replay is shown."""
+        if isinstance(replay := self.source, Replay):
+            self._leave_past_incident()
+            self._read(partial(self._seek_event, replay, number))
+
+    def open_incident(self, incident: Incident) -> None:
+        """Show an incident of the shown cluster or file. It can be from any of its events."""
+        source, live = self.source, self.live
+        if source is None:
+            return
+        if live is not None and any(lasting.key == incident.key for lasting in live.state.open_incidents):
+            self.go_live()
+            self._open(ShownIncident(incident))
+        elif (latest := latest_version(incident, source)).until_ns is not None or source.history is None:
+            self._open(ShownIncident(latest, is_past=True))
+        else:
+            self._read(partial(self._open_with_end, source.history, latest))
+
+    def open_worst_incident(self) -> None:
+        """Show the most severe incident of the file, unless the user moves first."""
+        if isinstance(replay := self.source, Replay):
+            self._read(partial(self._open_worst, replay))
+
+    def leave_incident(self) -> None:
+        """Show the cluster at one time again."""
+        self._go(transitions.with_incident(self._shown, None))
+
+    async def shut_down(self) -> None:
+        """Wait for what is being read, and close the file. Nothing is signalled any more."""
+        self.blockSignals(True)
+        self._go(StartPage())
+        await self._tasks.wait()
+
+    def _go(self, shown: Shown) -> None:
+        self._next, self._is_wanted = None, False
+        self._set(shown)
+
+    def _set(self, shown: Shown) -> None:
+        before, self._shown = self._shown, shown
+        replay = transitions.replay_of(before)
+        if replay is not None and replay is not transitions.replay_of(shown):
+            self._tasks.start(replay.close())
+        if shown != before:
+            self.changed.emit(before)
+
+    def _leave_past_incident(self) -> None:
+        if self.incident is not None and self.incident.is_past:
+            self.leave_incident()
+        self._next = None
+
+    def _open(self, shown: ShownIncident) -> None:
+        self._go(transitions.with_incident(self._shown, shown))
+        self.incident_opened.emit()
+        if shown.is_past and (source := self.source) is not None:
+            story = incident_story(shown.incident, replace(source.state, open_incidents=()), None, shown.last_ns)
+            self._read(partial(self._seek_recorded, story.range_ns[1]))
+
+    # Reading files
+
+    def _read(self, step: Callable[[], Awaitable[None]]) -> None:
+        self._next = step
+        if not self._is_reading:
+            self._is_reading = True
+            self._tasks.start(self._run_steps())
+
+    async def _run_steps(self) -> None:
+        try:
+            while self._next is not None:
+                step, self._next, self._is_wanted = self._next, None, True
+                await self._run(step)
+        finally:
+            self._is_reading = False
+
+    async def _run(self, step: Callable[[], Awaitable[None]]) -> None:
+        source = self.source
+        log, path = (None, None) if source is None else (source.log, source.history)
+        try:
+            await step()
+        except EmptyError:
+            self._fail("Cannot show the past: nothing is recorded yet.")
+        except FAILURES as error:
+            self._fail(str(unreadable(path or Path(), error)))
+        if isinstance(replay := self.source, Replay):
+            self.moved.emit(replay.log is not log)
+
+    def _fail(self, sentence: str) -> None:
+        if self._is_wanted:
+            self.failed.emit(sentence)
+
+    async def _seek(self, at_ns: int) -> None:
+        source = self.source
+        if isinstance(source, Replay):
+            if self.live is not None:
+                await source.refresh_end()
+            await source.seek(at_ns)
+        elif source is not None and source.history is not None:
+            replay = await open_replay(source.history, source.config, at_ns)
+            if self._is_wanted:
+                self._set(transitions.with_journal(self._shown, replay))
+            else:
+                await replay.close()
+
+    async def _seek_recorded(self, at_ns: int) -> None:
+        """Go to a time, or to the last observation before it, whose state says nothing about a gap that follows."""
+        await self._seek(at_ns)
+        replay = self.source
+        if isinstance(replay, Replay) and self._is_wanted and replay.state.now_ns < replay.now_ns():
+            await self._seek(replay.state.now_ns)
+
+    async def _seek_event(self, replay: Replay, number: int) -> None:
+        if not await replay.seek_event(number):
+            self._fail("This event is no longer in the recording: it was deleted by retention.")
+        elif self._is_wanted:
+            self.event_reached.emit(number)
+
+    async def _open_with_end(self, path: Path, incident: Incident) -> None:
+        rows = await in_thread(partial(read_incident_rows, path, _since(incident), _MAX_EVENTS))
+        if self._is_wanted and self._next is None:
+            found = (ShownIncident(row.incident, True, row.last_ns) for row in rows if row.incident.key == incident.key)
+            self._open(next(found, ShownIncident(incident, is_past=True)))
+
+    async def _open_worst(self, replay: Replay) -> None:
+        every = EventFilter(types=INCIDENT_TYPES)
+        rows = await in_thread(partial(read_incident_rows, replay.history, every, _MAX_EVENTS, is_latest=True))
+        if not self._is_wanted or self._next is not None:
+            return
+        if rows:
+            worst = max(rows, key=lambda row: (row.severity, row.at_ns))
+            self.worst_opened.emit()
+            self._open(ShownIncident(worst.incident, True, worst.last_ns if worst.incident.until_ns is None else None))
+        elif not replay.state.reports_replication:
+            await replay.seek(replay.last_ns)  # logs have only lanes, which are dimmed after the time that is shown
+
+
+def latest_version(incident: Incident, source: ClusterSource) -> Incident:
+    """Return the last version of an incident that is in memory."""
+    if isinstance(source, Replay) and incident.until_ns is not None:
+        return incident  # the replay may not have reached its end
+    numbers = source.log.select(_since(incident), source.log.first)
+    known = (*source.state.open_incidents, *(source.log[number].body for number in reversed(numbers)))
+    return next((body for body in known if isinstance(body, Incident) and body.key == incident.key), incident)
+
+
+def _since(incident: Incident) -> EventFilter:
+    return EventFilter(types=INCIDENT_TYPES, since_ns=incident.opened_ns)

@@ -1,0 +1,90 @@
+"""Mouse and keyboard for the tests of the window.
+
+Events are sent to the top-level window, at the place where a control is drawn. So Qt finds their receiver as it does
+for a user, and a control that is hidden, covered or disabled does not get them.
+"""
+
+from PySide6.QtCore import QModelIndex, QPoint, Qt
+from PySide6.QtGui import QAction, QKeySequence
+from PySide6.QtTest import QTest
+from PySide6.QtWidgets import (
+    QAbstractItemView,
+    QApplication,
+    QCheckBox,
+    QMainWindow,
+    QMenu,
+    QMenuBar,
+    QRadioButton,
+    QWidget,
+)
+
+LEFT = Qt.MouseButton.LeftButton
+RIGHT = Qt.MouseButton.RightButton
+NO_MODIFIER = Qt.KeyboardModifier.NoModifier
+_INDICATOR_X = 8
+
+
+def _place(widget: QWidget, at: QPoint | None) -> QPoint:
+    """Return a point of a widget, by default its middle, in its window. Fail if the widget is not drawn there."""
+    QApplication.sendPostedEvents()  # a pending layout may move it
+    if at is None:
+        at = widget.rect().center()
+        if isinstance(widget, QCheckBox | QRadioButton):
+            at.setX(_INDICATOR_X)
+    window = widget.window()
+    place = widget.mapTo(window, at)
+    found = window.childAt(place) or window
+    assert widget.isVisible(), f"{widget} is hidden"
+    assert found is widget or widget.isAncestorOf(found), f"{widget} is covered by {found}"
+    return place
+
+
+def click(
+    widget: QWidget,
+    at: QPoint | None = None,
+    button: Qt.MouseButton = LEFT,
+    modifier: Qt.KeyboardModifier = NO_MODIFIER,
+) -> None:
+    """Click a point of a widget, by default its middle."""
+    place = _place(widget, at)
+    QTest.mouseClick(widget.window().windowHandle(), button, modifier, place)
+
+
+def double_click(widget: QWidget, at: QPoint | None = None) -> None:
+    place = _place(widget, at)
+    QTest.mouseDClick(widget.window().windowHandle(), LEFT, NO_MODIFIER, place)
+
+
+def click_row(view: QAbstractItemView, index: QModelIndex, button: Qt.MouseButton = LEFT) -> None:
+    """Scroll to a row, and click its middle."""
+    view.scrollTo(index)
+    click(view.viewport(), (view.visualRect(index) & view.viewport().rect()).center(), button)
+
+
+def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
+    """Click through an open menu, or the menu bar of a window. Each title is the beginning of an entry's text."""
+    current: QMenu | QMenuBar = menu.menuBar() if isinstance(menu, QMainWindow) else menu
+    for title in titles:
+        entries: list[QAction] = [
+            entry for entry in current.actions() if entry.text().replace("&", "").startswith(title)
+        ]
+        assert entries, f"no entry {title!r} among {[entry.text() for entry in current.actions()]}"
+        click(current, current.actionGeometry(entries[0]).center())
+        if isinstance(below := entries[0].menu(), QMenu):
+            current = below
+
+
+def press(widget: QWidget, keys: str) -> None:
+    """Press keys such as `Ctrl+W` or `Esc` in the window of a widget. Shortcuts apply, and then the focus."""
+    window = widget.window()
+    if not window.isActiveWindow() and QApplication.activePopupWidget() is None:
+        window.activateWindow()
+        assert QTest.qWaitForWindowActive(window, 60_000)
+    QTest.keySequence(window.windowHandle(), QKeySequence(keys))
+
+
+def fill(field: QWidget, text: str) -> None:
+    """Click into a field, and replace its text by typing."""
+    click(field)
+    press(field, "Ctrl+A, Del")
+    QTest.keyClicks(field, text)
