@@ -109,7 +109,10 @@ class Navigator(QObject):
 
     def follow_clusters(self, clusters: Sequence[OpenCluster]) -> None:
         """Follow a change of the open clusters, or of their monitors."""
-        if (shown := transitions.with_open_clusters(self._shown, clusters)) is not self._shown:
+        shown = transitions.with_open_clusters(self._shown, clusters)
+        if transitions.source_of(shown) is self.source:
+            self._set(shown)  # the user still waits for what is being read
+        else:
             self._go(shown)
 
     def open_file(self, replay: Replay, path: Path | None = None) -> None:

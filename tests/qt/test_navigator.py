@@ -9,18 +9,20 @@ from pathlib import Path
 import pytest
 from PySide6.QtCore import QMimeData, QPoint, QPointF, QSettings, Qt, QUrl
 from PySide6.QtGui import QDropEvent
-from PySide6.QtTest import QTest
-from PySide6.QtWidgets import QAbstractButton, QApplication, QComboBox, QFileDialog, QLineEdit, QToolButton
+from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtWidgets import QAbstractButton, QApplication, QFileDialog, QLineEdit
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.recordings.example import write_example
 from helios_desktop.core.recordings.replay import Replay, open_replay
-from helios_desktop.qt.history import replay_controller
+from helios_desktop.qt import navigator
 from helios_desktop.qt.style.theme import DARK
-from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, events_of, written
 from tests.qt.scene import NS, FakeDemo, FakeHost, SpyMonitor, Story, show
+from tests.qt.user import choose_action, click, press
+from tests.qt.window.steps import click_event
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -32,12 +34,13 @@ def story(recorded: Story) -> Story:
 
 
 @pytest.fixture
-async def window(qapp: QApplication, host: FakeHost, settings: QSettings, story: Story) -> AsyncIterator[MainWindow]:
+async def window(
+    qapp: QApplication, host: FakeHost, settings: QSettings, story: Story, demo: FakeDemo
+) -> AsyncIterator[MainWindow]:
     """Give a window that watches it."""
-    host.demo = FakeDemo()
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.show()
-    show(made.view, story.monitor)
+    show(made.view, story.monitor, demo)
     yield made
     made.close()
     await made.shut_down()
@@ -57,11 +60,6 @@ def replay_of(window: MainWindow) -> Replay:
     replay = window.view.replay
     assert replay is not None
     return replay
-
-
-def is_playing(window: MainWindow) -> bool:
-    """Time goes on by itself."""
-    return replay_of(window).is_playing
 
 
 def is_at(window: MainWindow, at_ns: int) -> bool:
@@ -90,7 +88,6 @@ async def test_a_replay_is_marked_in_words_in_colour_and_in_the_title(replaying:
     assert replaying.windowTitle() == "REPLAY · Demo [DEMO] · Helios"
     header = replaying.panels.header
     assert header.badge.text() == "REPLAY"
-    assert replaying.panels.history.controls.isVisible()
     assert header.grab().toImage().pixelColor(2, 2) == DARK.accent_fill
 
 
@@ -108,15 +105,14 @@ async def test_the_instant_is_shown_with_its_date_and_zone(replaying: MainWindow
 async def test_three_ways_lead_back_to_live(replaying: MainWindow, story: Story, until: Until, way: str) -> None:
     match way:
         case "key":
-            QTest.keyClick(replaying, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
+            press(replaying, "Ctrl+L")
         case "button":
             assert replaying.panels.header.pause.text() == "Go live"
-            replaying.panels.header.pause.click()
+            click(replaying.panels.header.pause)
         case "menu":
-            replaying.commands["view.live"].trigger()
+            choose_action(replaying.commands["view.live"])
     assert replaying.view.source is story.monitor
     assert replaying.windowTitle() == "Demo [DEMO] · Helios"
-    assert not replaying.panels.history.controls.isVisible()
     assert replaying.panels.header.badge.text() == "DEMO"
 
 
@@ -127,7 +123,7 @@ async def test_going_live_cancels_a_replay_that_is_being_opened(
     opened = watch_opening(monkeypatch)
     window.view.navigator.seek(story.now_ns - 30 * NS)
     await until(lambda: opened.begun == 1)
-    QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
+    press(window, "Ctrl+L")
     opened.may_end.set()
     await until(lambda: opened.closed == 1)
     assert window.view.source is story.monitor
@@ -163,16 +159,15 @@ async def test_selection_stays_when_entering_and_leaving_a_replay(
 
     assert story.monitor.history is not None
     lost, elected = (events_of(story.monitor.history, name)[-1] for name in ("leader_lost", "leader_change"))
-    window.panels.timeline.header.choose_tab(Tab.ALL)
-    window.panels.charts.event_activated.emit(lost)
+    await click_event(window, lost, until)
     await until(lambda: chosen() == (lost, "leader_lost"))
     window.view.navigator.seek(story.now_ns - 30 * NS)
     await until(lambda: window.view.replay is not None)
     await until(lambda: chosen() == (lost, "leader_lost"))
     assert is_at(window, story.now_ns - 30 * NS)
-    window.panels.charts.event_activated.emit(elected)
+    await click_event(window, elected, until)
     await until(lambda: chosen() == (elected, "leader_change"))
-    QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
+    press(window, "Ctrl+L")
     await until(lambda: chosen() == (elected, "leader_change"))
     assert window.view.source is story.monitor
     assert not window.view.is_paused
@@ -190,13 +185,8 @@ async def test_a_recording_without_anything_live_is_closed_instead(
     show(window.view, None)
     assert story.monitor.history is not None
     window.view.navigator.open_file(await open_replay(story.monitor.history, story.monitor.config))
-    play = window.panels.history.controls.play
     assert window.panels.header.pause.text() == "Close recording"
-    assert play.isEnabled()
-    await replay_of(window).seek(2**62)
-    window.pacer.refresh()
-    assert not play.isEnabled()
-    QTest.keyClick(window, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
+    click(window.panels.header.pause)
     assert window.pages.currentWidget() is window.start_page
     assert window.view.source is None
 
@@ -219,9 +209,12 @@ async def test_a_replay_continues_when_a_new_monitor_records_the_same_journal(
     successor = SameJournal(story.monitor.config, lambda: story.now_ns)
     successor.journal = story.monitor.history
     replay = replay_of(replaying)
-    show(replaying.view, successor)
+    cluster = replaying.view.navigator.cluster
+    assert cluster is not None
+    cluster.monitor = successor
+    replaying.view.navigator.follow_clusters([cluster])
     assert (replaying.view.source, replaying.view.live) == (replay, successor)
-    replaying.commands["view.live"].trigger()
+    choose_action(replaying.commands["view.live"])
     assert replaying.view.source is successor
 
 
@@ -238,37 +231,12 @@ async def test_switching_clusters_leaves_the_replay(replaying: MainWindow) -> No
 
 @pytest.mark.slow
 async def test_of_many_seeks_the_latest_is_shown(replaying: MainWindow, story: Story, until: Until) -> None:
-    replay, jumps = replay_of(replaying), list[int]()
-    shown = replay.jumped
-
-    def count_jump() -> None:
-        jumps.append(replay.now_ns())
-        shown()
-
-    replay.jumped = count_jump
+    replay, moves = replay_of(replaying), QSignalSpy(replaying.view.navigator.moved)
     first_ns, last_ns = replay.first_ns, story.now_ns - 5 * NS
     for part in range(200, -1, -1):
         replaying.view.navigator.seek(first_ns + (last_ns - first_ns) * part // 200)
     await until(lambda: is_at(replaying, first_ns))
-    assert len(jumps) <= 3
-
-
-@pytest.mark.slow
-async def test_space_plays_and_pauses_and_arrows_step_from_event_to_event(replaying: MainWindow, until: Until) -> None:
-    replay = replay_of(replaying)
-    QTest.keyClick(replaying, Qt.Key.Key_P, Qt.KeyboardModifier.ControlModifier)
-    assert is_playing(replaying)
-    before_ns = replay.now_ns()
-    await until(lambda: replay.now_ns() > before_ns)
-    QTest.keyClick(replaying, Qt.Key.Key_P, Qt.KeyboardModifier.ControlModifier)
-    assert not is_playing(replaying)
-    at_ns = replay.now_ns()
-    QTest.keyClick(replaying, Qt.Key.Key_Right, Qt.KeyboardModifier.AltModifier)
-    await until(lambda: replay.now_ns() > at_ns)
-    forward_ns = replay.now_ns()
-    QTest.keyClick(replaying, Qt.Key.Key_Left, Qt.KeyboardModifier.AltModifier)
-    await until(lambda: replay.now_ns() < forward_ns)
-    assert replay.now_ns() <= at_ns
+    assert moves.count() <= 3
 
 
 @pytest.mark.slow
@@ -286,29 +254,11 @@ async def test_arrow_keys_go_to_the_history_bar_while_it_has_the_focus(replaying
 async def test_choosing_a_row_moves_the_replay_there(replaying: MainWindow, until: Until) -> None:
     number = replay_of(replaying).log.first
     at_ns = replay_of(replaying).log[number].at_ns
-    replaying.panels.timeline.event_activated.emit(number)
+    await click_event(replaying, number, until)
     await until(lambda: is_at(replaying, at_ns))
     await until(lambda: replaying.panels.inspector.shown is not None)
     assert replaying.panels.inspector.shown is not None
     assert replaying.panels.inspector.shown.at_ns == at_ns
-
-
-@pytest.mark.slow
-async def test_replay_plays_to_the_end_at_1000_times_the_speed(
-    replaying: MainWindow, story: Story, until: Until
-) -> None:
-    replay = replay_of(replaying)
-    replaying.view.navigator.seek(0)
-    await until(lambda: replay.now_ns() == replay.first_ns)
-    controls = replaying.panels.history.controls
-    controls.speed_chosen.emit(1000)
-    assert replay.speed == 1000
-    controls.play.click()
-    await until(lambda: not replay.is_playing)
-    assert replay.now_ns() == replay.last_ns
-    assert replay.state.health.leader == "node2"
-    replaying.pacer.refresh()
-    assert controls.play.isEnabled()  # more may come
 
 
 # What it cannot do
@@ -316,10 +266,8 @@ async def test_replay_plays_to_the_end_at_1000_times_the_speed(
 
 @pytest.mark.slow
 async def test_no_control_of_a_replay_reaches_the_cluster(
-    replaying: MainWindow, host: FakeHost, story: Story, until: Until
+    replaying: MainWindow, host: FakeHost, story: Story, demo: FakeDemo
 ) -> None:
-    demo = host.demo
-    assert isinstance(demo, FakeDemo)
     assert not replaying.panels.demo.isVisible()
     for action in (
         replaying.commands["cluster.reconnect"],
@@ -327,33 +275,14 @@ async def test_no_control_of_a_replay_reaches_the_cluster(
     ):
         assert not action.isEnabled()
         assert action.toolTip() == "Not available in a replay: it is not connected to a cluster."
-        action.trigger()
     assert replaying.panels.header.subscriptions.isHidden()
-    replaying.view.subscriptions_requested.emit()
-    replaying.commands["subscriptions.status"].trigger()
-    for controls in (QAbstractButton, QComboBox):
-        for control in replaying.panels.demo.findChildren(controls):
-            if isinstance(control, QAbstractButton):
-                control.click()
-    for panel in (
-        replaying.panels.banner,
-        replaying.panels.header,
-        replaying.panels.nodes,
-    ):
+    assert not replaying.commands["subscriptions.status"].isEnabled()
+    header = replaying.panels.header
+    for panel in (replaying.panels.banner, header, replaying.panels.nodes):
         for button in panel.findChildren(QAbstractButton):
-            if button is replaying.panels.header.pause:
-                continue  # which leads back to live
-            menu = button.menu() if isinstance(button, QToolButton) else None
-            if menu is None:
-                button.click()
-                continue
-            menu.aboutToShow.emit()  # a click would wait for a choice
-            for action in menu.actions():
-                action.trigger()
-    # The keys and the signals that lead there, too.
-    QTest.keyClick(replaying, Qt.Key.Key_R, Qt.KeyboardModifier.ControlModifier)
-    replaying.panels.banner.reconnect_requested.emit()
-    replaying.panels.banner.sign_in_requested.emit()
+            if button.isVisible() and button not in (header.pause, header.range, header.cluster, header.search):
+                click(button)
+    press(replaying, "Ctrl+R")
     assert replaying.view.replay is not None
     assert (story.monitor.asked, story.monitor.reconnects, story.monitor.disconnects) == ([], 0, 0)
     assert (demo.faults, host.configs, host.demos) == ([], [], 0)
@@ -375,6 +304,17 @@ async def test_past_connection_problem_is_shown_without_actions(window: MainWind
     window.view.navigator.go_live()
     window.pacer.refresh()
     assert window.panels.header.sign_in.isVisible()
+
+
+@pytest.mark.slow
+async def test_cluster_that_opens_behind_a_file_does_not_keep_it_from_its_incident(
+    window: MainWindow, host: FakeHost, story: Story, tmp_path: Path, until: Until
+) -> None:
+    incident = write_example(path := tmp_path / "example.helios")
+    window.view.navigator.open_file(await open_replay(path, story.monitor.config))
+    window.view.navigator.open_worst_incident()
+    window.view.navigator.follow_clusters([host.open(Story(name="other"))])
+    await until(lambda: window.view.incident == incident)
 
 
 # Opening
@@ -403,7 +343,7 @@ async def test_error_opening_a_recording_is_shown_in_the_window(
     window: MainWindow, host: FakeHost, tmp_path: Path, until: Until
 ) -> None:
     host.error = "x.helios is no recording."
-    window.history_controller.replay_controller.open(tmp_path / "x.helios")
+    window.history_controller.open(tmp_path / "x.helios")
     await until(lambda: window.panels.banner.text == host.error)
 
 
@@ -412,7 +352,7 @@ async def test_the_first_page_and_the_menu_ask_for_a_recording(
     window: MainWindow, until: Until, tmp_path: Path, host: FakeHost
 ) -> None:
     show(window.view, None)
-    window.start_page.recording.click()
+    click(window.start_page.recording)
     await until(lambda: any(dialog.isVisible() for dialog in window.findChildren(QFileDialog)))
     dialog = next(dialog for dialog in window.findChildren(QFileDialog) if dialog.isVisible())
     path = tmp_path / "a.helios"
@@ -461,7 +401,7 @@ def watch_opening(monkeypatch: pytest.MonkeyPatch) -> Opening:
         await close(replay)
         opening.closed += 1
 
-    monkeypatch.setattr(replay_controller, "open_replay", open_late)
+    monkeypatch.setattr(navigator, "open_replay", open_late)
     monkeypatch.setattr(Replay, "close", count_close)
     return opening
 

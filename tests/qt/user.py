@@ -74,6 +74,14 @@ def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
             current = below
 
 
+def choose_action(action: QAction) -> None:
+    """Click through the menu bar to the entry of an action."""
+    holder = next(one for one in action.associatedObjects() if isinstance(one, QMenu | QMenuBar))
+    if isinstance(holder, QMenu):
+        choose_action(holder.menuAction())
+    click(holder, holder.actionGeometry(action).center())
+
+
 def press(widget: QWidget, keys: str) -> None:
     """Press keys such as `Ctrl+W` or `Esc` in the window of a widget. Shortcuts apply, and then the focus."""
     window = widget.window()

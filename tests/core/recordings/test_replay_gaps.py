@@ -74,10 +74,8 @@ async def test_replay_skips_a_recording_gap(recorded: JournalWithGaps) -> None:
     assert replay.state == after.state
 
     await replay.seek(gap.since_ns - NS)
-    numbers = []
-    while (number := await replay.step(forwards=True)) is not None:
-        numbers.append(number)
-    assert numbers == sorted(set(numbers))
+    for at_ns in range(gap.since_ns, replay.last_ns + NS, NS):
+        await replay.seek(at_ns)
     assert replay.log.end == story.monitor.log.end
     assert {name: one.traffic.messages for name, one in replay.state.observers.items()} == {
         name: one.traffic.messages for name, one in story.monitor.state.observers.items()

@@ -178,12 +178,7 @@ async def check_seeks(path: Path, recording: RecordedDemo) -> None:
             then = max(n for n, one in enumerate(recording.observations) if n == 0 or one.received_ns <= at_ns)
             assert plain(replay.state) == plain(recording.states[then])
         await replay.seek(rng.randrange(replay.first_ns, replay.last_ns))
-        replay.speed = 1000.0
-        ended = asyncio.Event()
-        replay.moved = lambda: None if replay.is_playing else ended.set()
-        replay.play()
-        async with asyncio.timeout(180):
-            await ended.wait()
+        await replay.seek(replay.last_ns)
         assert plain(replay.state) == plain(recording.states[-1])
     finally:
         await replay.close()

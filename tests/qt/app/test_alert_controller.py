@@ -27,6 +27,7 @@ from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.alerts.test_alerting import lose_leader, recover, wait
 from tests.qt.recordings import Until, journal, written
 from tests.qt.scene import NS, Story
+from tests.qt.user import choose_action
 
 pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
@@ -71,11 +72,11 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: D
     window, host = desk.host.window, desk.host
     opened = desk.open(live)
     other = desk.open(Story(name="Staging"))
-    host.show(other)
+    host.window.view.navigator.show(other)
     lose_leader(live)
     wait(5, live)
     assert window.windowTitle() == "(1) Staging [DEMO] · Helios"
-    desk.telling.tray.message_clicked.emit((opened, "incident", "health"))
+    desk.telling.tray.message_clicked.emit((opened, "incident", "health"))  # the desktop draws the notification
     assert window.view.live is live.monitor
     assert window.view.incident == live.monitor.state.open_incidents[0]
     assert window.panels.side.is_open("why")
@@ -86,17 +87,17 @@ async def test_a_click_on_a_notification_brings_a_window_to_the_incident(desk: D
 async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incidents(desk: Desk, live: Story) -> None:
     window, panels = desk.host.window, desk.host.window.panels
     opened = desk.open(live)
-    desk.host.show(desk.open(Story(name="Staging")))
+    desk.host.window.view.navigator.show(desk.open(Story(name="Staging")))
     lose_leader(live)
     wait(5, live)
     recover(live)
-    window.commands["events.incidents"].trigger()  # those of the other cluster
+    choose_action(window.commands["events.incidents"])  # those of the other cluster
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (1, 0)
     assert window.clusters.menu(window, window.commands, DARK).actions()[0].text().endswith(", 1 new incident")
-    desk.host.show(opened)
+    desk.host.window.view.navigator.show(opened)
     assert (panels.header.alerts_elsewhere, panels.timeline.header.new_incidents) == (0, 1)
     assert window.windowTitle() == "(1) Demo [DEMO] · Helios"
-    window.commands["events.incidents"].trigger()
+    choose_action(window.commands["events.incidents"])
     assert (panels.timeline.header.tab, panels.timeline.header.new_incidents) == (Tab.INCIDENTS, 0)
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
@@ -104,7 +105,7 @@ async def test_incident_that_is_over_counts_as_new_until_the_user_opens_incident
 @pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
 async def test_settings_say_why_this_desktop_shows_no_notifications(desk: Desk) -> None:
     desk.telling.desktop.problem = "No notification service."
-    desk.host.window.commands["settings.show"].trigger()
+    choose_action(desk.host.window.commands["settings.show"])
     labels = desk.host.window.findChildren(QLabel)
     assert "No notification service." in [label.text() for label in labels if label.isVisible()]
 
@@ -127,7 +128,7 @@ async def test_a_replay_has_no_alerts(desk: Desk, tmp_path: Path, until: Until) 
     story = await journal(tmp_path / "demo.journal")
     path = await written(story, until)
     window, host = desk.host.window, desk.host
-    host.show(desk.open(story))
+    host.window.view.navigator.show(desk.open(story))
     replay = await open_replay(path, story.monitor.config, story.now_ns - 25 * NS)
     window.view.navigator.open_file(replay)
     led = replay.state.health.leader

@@ -20,6 +20,7 @@ from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.question_dialog import QuestionDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.qt.recordings import Until
+from tests.qt.user import choose_action, click
 
 pytestmark = [
     pytest.mark.slow(keep_every=5),
@@ -76,7 +77,7 @@ async def test_request_is_not_lost_to_an_open_dialog(
     def shown() -> list[ConnectDialog]:
         return [dialog for dialog in host.window.findChildren(ConnectDialog) if dialog.isVisible()]
 
-    host.window.commands["cluster.connect"].trigger()
+    choose_action(host.window.commands["cluster.connect"])
     await until(lambda: bool(shown()))
     (first,) = shown()
     await _open_request(OpenRequest(link=link) if link else request_for("b"), program, host)
@@ -121,6 +122,6 @@ async def test_missing_password_of_the_first_start_is_asked_in_the_window(
     dialog = host.window.findChild(QuestionDialog)
     assert dialog is not None
     dialog.secret.setText("typed")
-    dialog.accept_button.click()
+    click(dialog.accept_button)
     await opening
     assert [opened.config.credentials.password for opened in program.fleet.opened] == ["typed"]

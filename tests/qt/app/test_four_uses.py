@@ -143,9 +143,10 @@ async def test_subscription_toggle_reaches_the_server(guide: GuideServer, host: 
 async def export(window: MainWindow, file_format: Format, path: Path, until: Until) -> str:
     click(window.panels.timeline.header.export)
     dialog = await opened(window, ExportDialog, until)
-    dialog.scopes[-1].click()
+    click(dialog.scopes[-1])
     click(dialog.formats.buttons[file_format])
-    dialog.has_periodic.setChecked(True)
+    if not dialog.has_periodic.isChecked():
+        click(dialog.has_periodic)
     dialog.path.setText(str(path))
     await until(dialog.write.isEnabled)
     click(dialog.write)

@@ -26,6 +26,7 @@ from helios_desktop.qt.widgets.progress_dialog import ProgressDialog
 from helios_gateway.demo.demo_cluster import DemoOptions
 from tests.core.sources.etcd_logs.real_logs import REAL
 from tests.qt.recordings import Until
+from tests.qt.user import choose_action, click, press
 
 pytestmark = [pytest.mark.slow(keep_every=3), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
 
@@ -55,25 +56,26 @@ async def test_each_cluster_asks_in_the_window_under_its_name(host: WindowHost, 
     assert await answer is None
 
 
-async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(host: WindowHost, program: Program) -> None:
+async def test_closing_a_cluster_shows_the_next_one_or_the_start_page(
+    host: WindowHost, program: Program, until: Until
+) -> None:
     window = host.window
     for name, port in (("a", 9), ("b", 10), ("c", 11)):
         await host.connect(cluster(name, port))
-    a, b, c = program.fleet.opened
-    host.show(b)
-    await host.close(b)
-    assert host.shown is c
-    assert window.view.live is c.monitor
-    await host.close(c)
-    await host.close(a)
+    window.view.navigator.show(program.fleet.opened[1])
+    for name in "bac":
+        assert window.windowTitle() == f"{name} · Helios"
+        press(window, "Ctrl+W")
+        sentence = f"{name} was closed, and is no longer monitored."
+        await until(lambda sentence=sentence: window.panels.banner.text == sentence)  # type: ignore[misc]  # a default
     assert program.fleet.opened == ()
     assert window.pages.currentWidget() is window.start_page
 
 
 async def test_chosen_theme_and_times_are_applied_and_saved(host: WindowHost) -> None:
     window = host.window
-    window.commands["theme.light"].trigger()
-    window.commands["times.local"].trigger()
+    choose_action(window.commands["theme.light"])
+    choose_action(window.commands["times.local"])
     assert window.commands["theme.light"].isChecked()
     assert window.commands["times.local"].isChecked()
     assert window.panels.grab().toImage().pixelColor(0, 0) == LIGHT.background
@@ -81,7 +83,7 @@ async def test_chosen_theme_and_times_are_applied_and_saved(host: WindowHost) ->
 
 
 async def test_quit_closes_the_window_and_saves_its_layout(host: WindowHost, settings: QSettings) -> None:
-    host.window.commands["program.quit"].trigger()
+    choose_action(host.window.commands["program.quit"])
     assert host.window.is_closed
     assert settings.value("geometry") is not None
 
@@ -91,7 +93,7 @@ async def test_example_of_the_start_page_opens_at_its_incident_and_is_no_recent_
     host: WindowHost, settings: QSettings, until: Until
 ) -> None:
     window = host.window
-    window.start_page.example.click()
+    click(window.start_page.example)
     await until(lambda: window.view.is_past_incident)
     assert isinstance(window.view.source, Replay)
     assert recent_recordings(settings) == ()
@@ -109,7 +111,7 @@ async def test_window_says_that_it_waits_for_the_past_of_the_demo(
     assert window.view.source is None
     assert await starting is None
     assert window.view.health.headline == "Healthy"
-    await host.close(program.fleet.opened[0])
+    press(window, "Ctrl+W")
     await until(lambda: window.start_page.headline[0] == "Watch a Helios cluster")
 
 
@@ -122,7 +124,7 @@ async def test_recording_opens_at_its_incident_and_then_shows_the_range_that_it_
     await until(lambda: window.view.is_past_incident)
     assert window.view.incident == incident
     assert window.panels.timeline.header.tab is Tab.INCIDENTS
-    window.incidents.leave_past()
+    press(window, "Esc")
     QApplication.sendPostedEvents()
     replay, scale = window.view.source, window.panels.charts.scale
     assert isinstance(replay, Replay)
@@ -145,7 +147,7 @@ async def test_reanalyze_shows_its_progress(host: WindowHost, tmp_path: Path, mo
 async def test_cancelled_opening_is_no_error(
     host: WindowHost, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, reanalyzes: bool
 ) -> None:
-    monkeypatch.setattr(ProgressDialog, "show_progress", lambda dialog, _done: dialog.cancel.click())
+    monkeypatch.setattr(ProgressDialog, "show_progress", lambda dialog, _done: dialog.reject())
     write_example(path := tmp_path / "slow.helios")
     assert await host.show_recording(path, reanalyzes=reanalyzes) == ""
     assert host.window.view.source is None
@@ -165,14 +167,14 @@ async def test_logs_open_at_their_worst_incident_without_graphs(
     assert "3 files" in window.panels.banner.text
     assert not window.panels.warnings.isHidden()
     assert "heartbeat" in window.panels.warnings.table.model().index(0, 6).data()
-    window.panels.banner.dismiss.click()
+    click(window.panels.banner.dismiss)
     window.pacer.refresh()
     assert window.panels.banner.text == ""
 
 
 @pytest.mark.slow
 async def test_example_is_a_command_too(host: WindowHost, until: Until) -> None:
-    host.window.commands["recording.example"].trigger()
+    choose_action(host.window.commands["recording.example"])
     await until(lambda: host.window.view.is_past_incident)
 
 
@@ -197,7 +199,7 @@ async def test_reconnect_replaces_a_monitor_that_an_error_has_stopped(
         await host.connect(cluster("a", 9))
         await until(lambda: "a bug" in window.panels.banner.text)
     stopped = window.view.live
-    window.commands["cluster.reconnect"].trigger()
+    choose_action(window.commands["cluster.reconnect"])
     await until(lambda: window.view.live not in (None, stopped))
     assert "a bug" not in window.panels.banner.text
     assert [opened.is_dead for opened in host.opened] == [False]

@@ -17,6 +17,8 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, events_of, journal
 from tests.qt.scene import NS, FakeHost, Story, show
+from tests.qt.user import click, click_row, press
+from tests.qt.window.steps import click_event
 
 pytestmark = [
     pytest.mark.slow(keep_every=5),
@@ -69,7 +71,7 @@ async def noted(window: MainWindow, text: str, until: Until) -> None:
     """Press B, and save the bookmark with this text."""
     window.activateWindow()  # which the offscreen platform does not do by itself when a dialog closes
     await until(window.isActiveWindow)
-    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
+    press(window, "Ctrl+B")
     dialog = await asked(window, until)
     dialog.edit.setPlainText(text)
     QTest.keyClick(dialog.edit, Qt.Key.Key_Return)
@@ -85,12 +87,12 @@ async def test_b_bookmarks_the_present_of_a_live_cluster(window: MainWindow, sto
 
 async def test_b_bookmarks_the_selected_event_at_its_time(window: MainWindow, story: Story, until: Until) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
-    window.panels.timeline.event_activated.emit(number)
-    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
+    await click_event(window, number, until)
+    press(window, "Ctrl+B")
     dialog = await asked(window, until)
     assert "node1" in dialog.on.text()
     dialog.edit.setPlainText("Here\nit began")
-    dialog.save.click()
+    click(dialog.save)
     await until(lambda: len(notes_in(journal_of(story))) == 1)
     (note,) = notes_in(journal_of(story))
     assert (note.at_ns, note.event, note.text) == (story.monitor.log[number].at_ns, number, "Here\nit began")
@@ -127,7 +129,7 @@ async def test_a_note_in_a_recording_is_kept_there_and_the_live_one_stays_as_it_
 
 
 async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story, until: Until) -> None:
-    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
+    press(window, "Ctrl+B")
     dialog = await asked(window, until)
     dialog.reject()
     await until(lambda: not window.findChildren(NoteDialog))
@@ -138,15 +140,15 @@ async def test_cancel_saves_no_bookmark(window: MainWindow, story: Story, until:
 @pytest.mark.slow
 async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow, story: Story, until: Until) -> None:
     (number,) = events_of(journal_of(story), "leader_lost")
-    window.panels.timeline.event_activated.emit(number)
+    await click_event(window, number, until)
     await noted(window, "lost", until)
     window.history_controller.notes_controller.show_list()
     notes = window.history_controller.notes_controller.list
     await until(lambda: len(notes.model.rows) == 1)
     assert notes.model.data(notes.model.index(0, 1)) == "lost"
     assert "node1" in str(notes.model.data(notes.model.index(0, 2)))
-    notes.table.setCurrentIndex(notes.model.index(0, 0))
-    notes.edit.click()
+    click_row(notes.table, notes.model.index(0, 0))
+    click(notes.edit)
     dialog = await asked(window, until)
     assert dialog.text == "lost"
     dialog.edit.setPlainText("lost for good")
@@ -157,7 +159,7 @@ async def test_bookmarks_are_listed_edited_removed_and_opened(window: MainWindow
     await until(lambda: window.view.replay is not None)
     assert window.view.replay is not None
     assert window.view.replay.now_ns() == notes.model.rows[0].at_ns
-    notes.remove.click()
+    click(notes.remove)
     await until(lambda: notes.model.rows == [])
     assert notes_in(journal_of(story)) == []
     assert "No bookmarks yet" in notes.whole.text()
@@ -180,7 +182,7 @@ async def test_bookmark_appears_on_the_history_bar_immediately(window: MainWindo
 
 async def test_bookmarks_need_a_recording(window: MainWindow, until: Until) -> None:
     show(window.view, Story().monitor)
-    QTest.keyClick(window, Qt.Key.Key_B, Qt.KeyboardModifier.ControlModifier)
+    press(window, "Ctrl+B")
     await until(window.panels.banner.isVisible)
     assert "nothing is recorded" in window.panels.banner.text
 

@@ -25,6 +25,7 @@ from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import NS, FakeHost, Story, show
+from tests.qt.user import choose_action, click, press
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -59,13 +60,13 @@ def dialog_of(window: MainWindow) -> SaveDialog:
 async def test_the_last_half_hour_is_saved_into_a_file_that_opens(
     window: MainWindow, settings: QSettings, story: Story, tmp_path: Path, until: Until
 ) -> None:
-    QTest.keyClick(window, Qt.Key.Key_S, Qt.KeyboardModifier.ControlModifier)
+    press(window, "Ctrl+S")
     dialog = dialog_of(window)
     assert chosen_in(dialog) == "Last 30 minutes"
     assert dialog.path.text().endswith(".helios")
     target = tmp_path / "saved.helios"
     dialog.path.setText(str(target))
-    dialog.write.click()
+    click(dialog.write)
     assert dialog.is_writing
     await until(lambda: window.panels.banner.text.startswith("Saved "))
     assert not window.panels.banner.open_file.isVisible()
@@ -81,7 +82,7 @@ async def test_selected_range_is_the_default(window: MainWindow, story: Story, t
     await until(lambda: strip.whole[0] < story.now_ns - 60 * NS)
     for _press in range(10):
         QTest.keyClick(strip, Qt.Key.Key_Left, Qt.KeyboardModifier.ShiftModifier)
-    window.commands["recording.save"].trigger()
+    choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     assert chosen_in(dialog) == "Selected range"
     dialog.path.setText(str(tmp_path / "part.helios"))
@@ -98,14 +99,14 @@ async def test_selected_range_is_the_default(window: MainWindow, story: Story, t
 
 @pytest.mark.slow
 async def test_a_report_is_one_page(window: MainWindow, tmp_path: Path, until: Until) -> None:
-    window.commands["recording.report"].trigger()
+    choose_action(window.commands["recording.report"])
     dialog = dialog_of(window)
     dialog.path.setText(str(tmp_path / "report.html"))
     dialog.start()
     await until(lambda: window.panels.banner.text.startswith("Report saved"))
     assert (tmp_path / "report.html").read_bytes().lower().startswith(b"<!doctype html>")
     assert not any(one.isVisible() for one in window.findChildren(SaveDialog))
-    window.panels.banner.dismiss.click()
+    click(window.panels.banner.dismiss)
     assert "Report saved" not in window.panels.banner.text
 
 
@@ -119,7 +120,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
         raise CancelledError
 
     monkeypatch.setattr("helios_desktop.qt.history.saving_dialogs.save", slow_save)
-    window.commands["recording.save"].trigger()
+    choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     dialog.path.setText(str(tmp_path / "x.helios"))
     dialog.start()
@@ -130,7 +131,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     assert dialog.isVisible()
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text() == "Cancelled; no file was written."
-    dialog.cancel.click()
+    click(dialog.cancel)
     assert not dialog.isVisible()
 
 
@@ -161,7 +162,7 @@ async def test_a_window_that_closes_ends_its_export_first(
 
 @pytest.mark.slow
 async def test_journal_cannot_be_overwritten(window: MainWindow, story: Story, until: Until) -> None:
-    window.commands["recording.save"].trigger()
+    choose_action(window.commands["recording.save"])
     dialog = dialog_of(window)
     dialog.path.setText(str(story.monitor.history))
     assert dialog.message.text() == "This file already exists and will be replaced."
@@ -207,7 +208,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     *_earlier, incident = (one.body for one in story.monitor.log.events(0) if isinstance(one.body, Incident))
     window.view.navigator.open_incident(incident)
     await until(lambda: window.view.story is not None)
-    window.commands["recording.report"].trigger()
+    choose_action(window.commands["recording.report"])
     dialog = dialog_of(window)
     assert chosen_in(dialog) == "Around this incident"
     dialog.path.setText(str(tmp_path / "report.html"))
@@ -216,7 +217,7 @@ async def test_report_is_about_the_shown_incident_and_can_be_opened(
     await until(banner.open_file.isVisible)
     assert window.view.story is not None
     assert f"<h1>{window.view.story.title}" in (tmp_path / "report.html").read_text("utf-8")
-    banner.open_file.click()
+    click(banner.open_file)
     assert [url.toLocalFile() for url in opened] == [str(tmp_path / "report.html")]
     assert banner.text.startswith("Cannot open ")
     export = window.findChildren(TimelinePanel)[0].open_export()
@@ -229,12 +230,12 @@ async def test_report_shows_its_progress_and_can_be_cancelled(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
-    window.commands["recording.report"].trigger()
+    choose_action(window.commands["recording.report"])
     dialog = dialog_of(window)
     dialog.path.setText(str(tmp_path / "endless.html"))
     dialog.start()
     await until(lambda: dialog.progress.maximum() / 2 < dialog.progress.value() < dialog.progress.maximum())
-    dialog.cancel.click()
+    click(dialog.cancel)
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text() == "Export cancelled; no file was written."
     assert not (tmp_path / "endless.html").exists()
@@ -244,7 +245,7 @@ async def test_dialog_that_writes_does_not_cancel_a_logout(
     window: MainWindow, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("helios_desktop.core.export.report.render", lambda *_values: itertools.repeat(""))
-    window.commands["recording.report"].trigger()
+    choose_action(window.commands["recording.report"])
     dialog = dialog_of(window)
     dialog.path.setText(str(tmp_path / "endless.html"))
     dialog.start()

@@ -16,8 +16,9 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.recordings import open_recorder
-from tests.qt.scene import FakeHost, Story, show
+from tests.qt.scene import FakeHost, Story
 from tests.qt.simulated import SimulatedStory
+from tests.qt.user import choose_action, click, press
 
 pytestmark = pytest.mark.slow(keep_every=5)
 
@@ -38,7 +39,7 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: 
     name(host.open(Story()), "shop-etcd")
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.resize(1440, 900)
-    show(made.view, live.monitor)
+    made.view.navigator.show(host.opened[0])
     made.show()
     yield made
     made.close()
@@ -58,7 +59,7 @@ async def degraded(host: FakeHost, recorder: Recorder | None = None) -> OpenClus
 @pytest.mark.slow
 async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, host: FakeHost) -> None:
     await degraded(host)
-    window.commands["clusters.all"].trigger()
+    choose_action(window.commands["clusters.all"])
     page = window.all_clusters
     assert window.pages.currentWidget() is page
     assert not window.panels.header.isVisible()
@@ -71,17 +72,17 @@ async def test_worst_cluster_comes_first_with_its_headline(window: MainWindow, h
 
 
 async def test_click_on_a_card_opens_the_cluster(window: MainWindow, host: FakeHost) -> None:
-    window.view.navigator.toggle_all_clusters()
+    choose_action(window.commands["clusters.all"])
     second = host.opened[1]
-    window.all_clusters.cards[second].click()
-    assert host.asked == [("show", second)]
+    click(window.all_clusters.cards[second])
+    assert window.windowTitle().startswith("shop-etcd")
     assert window.pages.currentWidget() is window.panels
     assert window.panels.header.isVisible()
 
 
 async def test_same_command_leads_back(window: MainWindow) -> None:
-    window.view.navigator.toggle_all_clusters()
-    window.view.navigator.toggle_all_clusters()
+    choose_action(window.commands["clusters.all"])
+    choose_action(window.commands["clusters.all"])
     assert window.pages.currentWidget() is window.panels
 
 
@@ -91,30 +92,28 @@ async def test_incidents_of_all_clusters_are_listed_and_lead_to_their_events(
 ) -> None:
     # Numbers of recorded events do not fit into the `int` of a signal.
     bank = await degraded(host, await open_recorder(tmp_path / "bank.journal"))
-    window.view.navigator.toggle_all_clusters()
+    choose_action(window.commands["clusters.all"])
     (row,) = window.all_clusters.incidents
     assert row.accessibleName().startswith("bank: node")
-    chosen: list[int] = []
-    window.all_clusters.event_chosen.connect(lambda _opened, number: chosen.append(number))
-    row.click()
-    assert host.asked == [("show", bank)]
+    click(row)
+    assert window.windowTitle().startswith("bank")
     monitor = bank.monitor
     assert monitor is not None
-    assert [type(monitor.log[number].body).__name__ for number in chosen] == ["Incident"]
+    assert (window.view.incident, window.panels.why.isVisible()) == (monitor.state.open_incidents[0], True)
     await monitor.close_recording()
 
 
 async def test_closed_cluster_loses_its_card(window: MainWindow, host: FakeHost) -> None:
-    window.view.navigator.toggle_all_clusters()
+    choose_action(window.commands["clusters.all"])
     host.opened = host.opened[:1]
     window.pacer.refresh()
     assert [card.summary.name for card in window.all_clusters.cards.values()] == ["shop-prod"]
 
 
-async def test_space_does_not_pause_a_cluster_behind_the_page_with_all_clusters(window: MainWindow) -> None:
-    window.view.navigator.toggle_all_clusters()
-    window.commands["view.hold"].trigger()
-    window.view.navigator.toggle_all_clusters()
+async def test_ctrl_p_does_not_pause_a_cluster_behind_the_page_with_all_clusters(window: MainWindow) -> None:
+    choose_action(window.commands["clusters.all"])
+    press(window, "Ctrl+P")
+    choose_action(window.commands["clusters.all"])
     assert not window.view.is_paused
 
 

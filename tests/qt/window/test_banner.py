@@ -18,6 +18,7 @@ from helios_desktop.qt.window.banner import Banner
 from helios_desktop.qt.wording.connection_text import set_aside_text
 from tests.qt.real_cluster import GATEWAYS, RealCluster
 from tests.qt.scene import NS, SpyMonitor, Story, view_of
+from tests.qt.user import click
 from tests.tools.pictures import follower
 
 
@@ -47,7 +48,7 @@ def test_lost_gateway_of_a_reachable_node_is_explained(qtbot: QtBot, cluster: Re
     banner = banner_of(qtbot, cluster.story)
     assert banner.text.startswith("10.20.0.11:8443 (node-1): Connection timed out.")
     with qtbot.waitSignal(banner.reconnect_requested):
-        banner.reconnect.click()
+        click(banner.reconnect)
     cluster.open("node-1")
     cluster.run(6)
     banner.refresh()
@@ -80,7 +81,7 @@ def test_rejected_credentials_ask_to_sign_in_and_not_to_retry(qtbot: QtBot, clus
 def test_details_can_be_copied(qtbot: QtBot, cluster: RealCluster) -> None:
     cluster.lose("node-1", Cause.UNREACHABLE, detail="No route to host")
     banner = banner_of(qtbot, cluster.story)
-    banner.copy.click()
+    click(banner.copy)
     assert "No route to host" in QGuiApplication.clipboard().text()
     assert "2027-01-15 08:00:2" in QGuiApplication.clipboard().text()
 
@@ -94,7 +95,7 @@ def test_blocked_websocket_is_explained_while_it_polls(qtbot: QtBot) -> None:
     cluster.run(12)
     banner = banner_of(qtbot, cluster.story)
     assert banner.text == str(explain(Cause.SOCKET_BLOCKED, ""))
-    banner.copy.click()
+    click(banner.copy)
     assert detail in QGuiApplication.clipboard().text()
 
 
@@ -116,7 +117,7 @@ def test_failure_of_the_program_stays_until_it_is_dismissed(qtbot: QtBot, live: 
     banner.refresh()
     assert banner.text == "The demo cannot start: <b>no free port</b>."
     assert "&lt;b&gt;" in banner.label.text()
-    banner.dismiss.click()
+    click(banner.dismiss)
     assert banner.isHidden()
 
 
@@ -150,7 +151,7 @@ def test_damaged_journal_is_reported_once(qtbot: QtBot, story: Story) -> None:
     monitor.status = RecordingStatus(True, set_aside=aside)
     banner = banner_of(qtbot, story)
     assert banner.text == set_aside_text(aside, had_earlier_format=False)
-    banner.dismiss.click()
+    click(banner.dismiss)
     banner.refresh()
     assert banner.isHidden()
 
@@ -177,9 +178,9 @@ def test_missing_gateways_are_named_and_asked_for(qtbot: QtBot) -> None:
     assert banner.text == "You see only node-1. Add the gateways of node-2 and node-3:"
     assert banner.addresses.text() == "http://10.20.0.11:8444, http://10.20.0.11:8445"
     with qtbot.waitSignal(banner.gateways_added) as added:
-        banner.add.click()
+        click(banner.add)
     assert added.args == [banner.addresses.text()]
-    banner.dismiss.click()
+    click(banner.dismiss)
     assert banner.isHidden()
 
 

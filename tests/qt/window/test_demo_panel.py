@@ -7,17 +7,25 @@ from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.window.demo_panel import DemoPanel, FaultButton
 from tests.qt.recordings import Until
-from tests.qt.scene import FakeDemo, Story, strict_tasks, view_of
+from tests.qt.scene import FakeDemo, Story, show, strict_tasks, view_of
+from tests.qt.user import click
 
 
 @pytest.fixture
-async def panel(qapp: QApplication, live: Story, demo: FakeDemo) -> AsyncIterator[DemoPanel]:
+def view(qapp: QApplication, live: Story) -> ViewContext:
+    return view_of(live)
+
+
+@pytest.fixture
+async def panel(view: ViewContext, live: Story, demo: FakeDemo) -> AsyncIterator[DemoPanel]:
     """Give the faults of a cluster that is live."""
     tasks = strict_tasks()
-    made = DemoPanel(view_of(live), tasks)
-    made.show_demo(demo)
+    made = DemoPanel(view, tasks)
+    show(view, live.monitor, demo)
+    made.show()
     yield made
     await tasks.close()
     made.deleteLater()
@@ -26,30 +34,30 @@ async def panel(qapp: QApplication, live: Story, demo: FakeDemo) -> AsyncIterato
 async def test_fault_stays_on_for_its_node_and_shows_for_how_long(
     panel: DemoPanel, demo: FakeDemo, live: Story, until: Until
 ) -> None:
-    panel.nodes["node3"].click()
+    click(panel.nodes["node3"])
     button = panel.buttons["partition"]
-    button.click()
+    click(button)
     await until(lambda: button.is_on)
     assert demo.faults == [{"fault": "partition", "nodes": ["node3"]}]
     live.now_s += 9
     panel.refresh()
     assert button.accessibleName() == "Partition, on, 9\xa0s"
-    panel.nodes["node1"].click()
+    click(panel.nodes["node1"])
     assert not button.is_on
 
 
 async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
     for name in ("slow", "partition", "stop"):
-        panel.buttons[name].click()
+        click(panel.buttons[name])
         await until(lambda name=name: panel.buttons[name].is_on)  # type: ignore[misc]  # a lambda with a default
     demo.faults.clear()
-    panel.buttons["partition"].click()
+    click(panel.buttons["partition"])
     await until(lambda: not panel.buttons["partition"].is_on)
     assert demo.faults == [{"fault": "heal"}, {"fault": "slow", "delay_ms": 200, "node": "node1"}]
-    panel.buttons["slow"].click()
+    click(panel.buttons["slow"])
     await until(lambda: not panel.buttons["slow"].is_on)
     assert demo.faults[-1] == {"fault": "slow", "delay_ms": 0, "node": "node1"}
-    panel.buttons["stop"].click()
+    click(panel.buttons["stop"])
     await until(lambda: not panel.buttons["stop"].is_on)
     assert demo.faults[-1] == {"fault": "start", "node": "node1"}
 
@@ -57,17 +65,17 @@ async def test_ending_a_partition_keeps_the_other_faults(panel: DemoPanel, demo:
 async def test_heal_all_ends_every_fault_and_starts_stopped_nodes(
     panel: DemoPanel, demo: FakeDemo, live: Story, until: Until
 ) -> None:
-    panel.buttons["slow"].click()
+    click(panel.buttons["slow"])
     await until(lambda: panel.buttons["slow"].is_on)
     live.frame("node3", "error", {"error": "Failed to retrieve cluster status", "node_stopped": True})
-    panel.buttons["heal"].click()
+    click(panel.buttons["heal"])
     await until(lambda: not panel.buttons["slow"].is_on)
     assert demo.faults[1:] == [{"fault": "heal"}, {"fault": "start", "node": "node3"}]
 
 
 async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
     for number, name in enumerate(("transfer", "snapshot", "remove", "add"), 1):
-        panel.buttons[name].click()
+        click(panel.buttons[name])
         await until(lambda number=number: len(demo.faults) == number)  # type: ignore[misc]  # a lambda with a default
     assert demo.faults == [
         {"fault": "transfer", "node": "node1"},
@@ -79,29 +87,31 @@ async def test_commands_are_sent_once(panel: DemoPanel, demo: FakeDemo, until: U
 
 async def test_refused_command_is_explained_and_changes_nothing(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
     demo.error = "The demo server rejected the fault: node: is the last voter"
-    panel.buttons["speed"].click()
+    click(panel.buttons["speed"])
     await until(lambda: panel.error.text() == demo.error)
     assert panel.buttons["speed"].text() == "Speed: 1×"
-    panel.buttons["stop"].click()
+    click(panel.buttons["stop"])
     await until(lambda: len(demo.faults) == 2)
     assert not panel.buttons["stop"].is_on
 
 
-async def test_faults_of_this_demo_are_remembered(panel: DemoPanel, demo: FakeDemo, until: Until) -> None:
-    panel.buttons["speed"].click()
-    panel.buttons["slow"].click()
+async def test_faults_of_this_demo_are_remembered(
+    panel: DemoPanel, view: ViewContext, live: Story, demo: FakeDemo, until: Until
+) -> None:
+    click(panel.buttons["speed"])
+    click(panel.buttons["slow"])
     await until(lambda: panel.buttons["slow"].is_on)
-    panel.show_demo(None)
-    panel.show_demo(demo)
+    show(view, Story().monitor)
+    show(view, live.monitor, demo)
     assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 5×", True)
-    panel.show_demo(FakeDemo())
+    show(view, live.monitor, FakeDemo())
     assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 1×", False)
 
 
 async def test_address_and_password_can_be_copied(panel: DemoPanel) -> None:
-    panel.buttons["address"].click()
+    click(panel.buttons["address"])
     assert QGuiApplication.clipboard().text() == panel.address.text() == "http://127.0.0.1:4242"
-    panel.buttons["password"].click()
+    click(panel.buttons["password"])
     assert QGuiApplication.clipboard().text() == "drowssap"
 
 

@@ -4,9 +4,8 @@ from pathlib import Path
 
 import pytest
 from msgspec.structs import replace
-from PySide6.QtCore import QEvent, QObject, QPoint, Qt
+from PySide6.QtCore import QEvent, QObject, QPoint
 from PySide6.QtGui import QAccessible, QPaintEvent, QRegion
-from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
@@ -29,6 +28,7 @@ from helios_gateway.simulation.engine.faults import Add, Start, Stop
 from tests.qt.recordings import Until, begin, written
 from tests.qt.scene import SpyMonitor, Story, show
 from tests.qt.simulated import SimulatedStory
+from tests.qt.user import click
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import EC2
 
@@ -109,7 +109,7 @@ def test_lost_connection_is_a_headline_with_its_cause_and_the_next_attempt(
     assert header.reconnect.isVisible()
     assert header.wait.text() == "Attempt 5 in 48\xa0s"
     with qtbot.waitSignal(header.reconnect_requested):
-        QTest.mouseClick(header.reconnect, Qt.MouseButton.LeftButton)
+        click(header.reconnect)
 
 
 def test_wrong_password_offers_to_sign_in_instead(header: Header, view: ViewContext, story: Story) -> None:
@@ -149,7 +149,6 @@ def test_time_of_a_pause_is_not_cut_in_a_small_window(
 def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: Story) -> None:
     show(view, live.monitor)
     go_on(live, 30)
-    paused = QSignalSpy(view.paused)
     view.navigator.pause()
     header.refresh()
     before = header.headline
@@ -162,7 +161,6 @@ def test_pausing_freezes_the_headline(header: Header, view: ViewContext, live: S
     view.navigator.go_live()
     header.refresh()
     assert header.headline.text == "Unknown"
-    assert paused.count() == 2
 
 
 class PaintedRegion(QObject):

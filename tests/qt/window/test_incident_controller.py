@@ -18,6 +18,7 @@ from helios_gateway.simulation.engine.faults import Heal, Partition, Stop
 from tests.qt.recordings import Until, open_recorder, written
 from tests.qt.scene import NS, START_S, FakeHost, Story, show
 from tests.qt.simulated import SimulatedStory
+from tests.qt.user import choose_action, click, press
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
@@ -29,10 +30,11 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings) -> Asy
     made.resize(1440, 900)
     made.show()
     yield made
+    live = made.view.live
     made.close()
     await made.shut_down()
-    if made.live is not None:
-        await made.live.close_recording()
+    if live is not None:
+        await live.close_recording()
     made.deleteLater()
 
 
@@ -103,21 +105,15 @@ async def test_past_incident_replaces_band_and_tiles_until_escape(
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("past")
-async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident_and_play_leaves_it(
-    window: MainWindow, until: Until
-) -> None:
+async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window: MainWindow) -> None:
     story, replay = window.view.story, window.view.replay
     assert story is not None
     assert replay is not None
-    window.panels.side.close_.click()
+    click(window.panels.side.close_)
     window.panels.seek(replay.log.end - 1)
     assert (window.view.is_past_incident, window.panels.side.isVisible()) == (True, False)
-    window.commands["verdict.why"].trigger()
+    choose_action(window.commands["verdict.why"])
     assert (window.view.story, window.panels.side.is_open("why")) == (story, True)
-    window.toggle_pause()
-    await until(lambda: replay.is_playing)
-    assert not window.view.is_past_incident
-    assert replay.now_ns() < story.span_ns[1]
 
 
 @pytest.mark.slow
@@ -126,11 +122,12 @@ async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, u
     incident, bar = window.view.incident, window.panels.history
     assert incident is not None
     await until(lambda: bar.overview is not None and bool(bar.incidents()))
-    bar.seek_requested.emit(incident.since_ns - NS)
+    bar.setFocus()
+    press(bar, "Left")
     window.pacer.refresh()
     assert not window.view.is_past_incident
     x = bar.width() - MARGIN - bar.scale.width_px + round(bar.scale.x_of(incident.since_ns))
-    QTest.mouseClick(bar, Qt.MouseButton.LeftButton, pos=QPoint(x + 2, 20))
+    click(bar, QPoint(x + 2, 20))
     assert window.view.incident == incident
 
     window.view.navigator.go_live()
@@ -159,7 +156,7 @@ async def test_open_incident_stays_live_also_when_it_ends(window: MainWindow) ->
 
     window.view.navigator.open_incident(incident)  # without a recording, the view pauses at its time
     assert (view.is_paused, view.is_past_incident, panels.header.pause.text()) == (True, True, "Go live")
-    panels.header.pause.click()
+    click(panels.header.pause)
     assert (view.is_paused, view.story) == (False, None)
 
 
@@ -200,7 +197,7 @@ async def test_opened_recording_says_nothing_about_now_and_escape_keeps_it_open(
     assert story is not None
     assert "Resolved" not in story.period
     assert story.span_ns[1] == pytest.approx(replay.last_ns, abs=2 * NS)
-    QTest.keyClick(window, Qt.Key.Key_Escape)
+    press(window, "Esc")
     assert (window.view.source, window.view.story) == (replay, None)
 
 

@@ -34,6 +34,8 @@ from tests.core.cluster.scene import STOPPED
 from tests.qt.connect.checks import pass_all
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
+from tests.qt.user import choose_action, click, fill, press
+from tests.qt.window.steps import click_event, manage
 from tests.tools.gallery.access import nameless
 from tests.tools.pictures import follower
 
@@ -70,7 +72,7 @@ def open_dialog(window: MainWindow) -> ConnectDialog | None:
 async def test_first_start_offers_demo_connect_and_open(window: MainWindow, host: FakeHost, until: Until) -> None:
     assert window.pages.currentWidget() is window.start_page
     assert window.windowTitle() == "Helios"
-    window.start_page.demo.click()
+    click(window.start_page.demo)
     await until(lambda: host.demos == 1)
 
 
@@ -81,7 +83,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     show(window.view, None)
     assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
-    window.start_page.saved_clusters[0].click()
+    click(window.start_page.saved_clusters[0])
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
@@ -111,7 +113,7 @@ async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
     chosen = window.start_page.saved_clusters[0]
     await until(chosen.isVisible)
     chosen.setFocus()
-    host.settings.saved_clusters_changed.emit()
+    host.settings.saved_clusters_changed.emit()  # as the watcher of the file does
     assert window.focusWidget() is chosen is window.start_page.saved_clusters[0]
 
 
@@ -119,7 +121,7 @@ async def test_saved_password_is_used_without_asking(window: MainWindow, host: F
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
     show(window.view, None)
-    window.start_page.saved_clusters[0].click()
+    click(window.start_page.saved_clusters[0])
     await until(lambda: len(host.configs) == 1)
     assert (host.configs[0].name, host.configs[0].credentials.password) == ("prod", "kept")
 
@@ -128,7 +130,7 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
     show(window.view, None)
-    window.start_page.edit_requested.emit(window.start_page.saved_clusters[0].saved_cluster)
+    manage(window, 0, "Edit")
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
     assert dialog is not None
@@ -137,7 +139,7 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
     await until(window.start_page.demo.isEnabled)
     assert host.configs == []
     assert (await host.secrets.get("p1", "password"), await host.secrets.get("p1", "token")) == (None, "abc")
-    window.start_page.saved_clusters[0].click()
+    click(window.start_page.saved_clusters[0])
     await until(lambda: len(host.configs) == 1)
     assert (host.configs[0].credentials.token, host.configs[0].credentials.has_login) == ("abc", False)
 
@@ -151,7 +153,7 @@ async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWi
 
 
 async def test_start_page_is_disabled_until_the_dialog_is_cancelled(window: MainWindow, until: Until) -> None:
-    window.start_page.connect_.click()
+    click(window.start_page.connect_)
     await until(lambda: open_dialog(window) is not None)
     assert not window.start_page.demo.isEnabled()
     dialog = open_dialog(window)
@@ -185,7 +187,7 @@ async def test_invalid_link_is_reported_in_the_banner(window: MainWindow) -> Non
 
 async def test_unexpected_error_is_reported_in_the_banner(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.error = "The demo cannot start: no free port."
-    window.start_page.demo.click()
+    click(window.start_page.demo)
     await until(window.panels.banner.isVisible)
     assert window.panels.banner.text == host.error
 
@@ -195,7 +197,7 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
 ) -> None:
     live.phase("node1", Phase.REJECTED, Cause.BAD_CREDENTIALS)
     await until(watching.panels.banner.isVisible)
-    watching.panels.banner.sign_in.click()
+    click(watching.panels.banner.sign_in)
     await until(lambda: open_dialog(watching) is not None)
     dialog = open_dialog(watching)
     assert dialog is not None
@@ -207,15 +209,17 @@ async def test_refused_credentials_lead_back_to_the_dialog_with_the_rest_filled_
 async def test_gateways_that_are_added_are_watched_and_saved(window: MainWindow, host: FakeHost, until: Until) -> None:
     story = follower()
     story.monitor.config = replace(story.monitor.config, allows_plain_text=True)
-    opened = host.open(story)
-    show(window.view, story.monitor)
-    window.panels.banner.gateways_added.emit("ftp://x")
+    window.view.navigator.show(host.open(story))
+    banner = window.panels.banner
+    fill(banner.addresses, "ftp://x")
+    click(banner.add)
     await until(lambda: "Unsupported scheme" in window.panels.banner.text)
     assert host.configs == []
-    window.panels.banner.gateways_added.emit("https://10.20.0.12:8443")
+    click(banner.dismiss)
+    fill(banner.addresses, "https://10.20.0.12:8443")
+    press(window, "Return")
     await until(lambda: len(host.configs) == 1)
     assert [str(address) for address in host.configs[0].addresses][1:] == ["https://10.20.0.12:8443"]
-    assert ("close", opened) not in host.asked
 
 
 # Watching
@@ -234,7 +238,7 @@ async def test_a_banner_appears_by_itself_and_reconnects(watching: MainWindow, l
     live.now_s += 30
     live.tick()
     await until(watching.panels.header.reconnect.isVisible)
-    watching.panels.header.reconnect.click()
+    click(watching.panels.header.reconnect)
     assert live.monitor.reconnects == 1
 
 
@@ -252,11 +256,9 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
     watching: MainWindow, live: Story, host: FakeHost, demo: FakeDemo
 ) -> None:
     assert not watching.panels.demo.isVisible()
-    host.demo = demo
-    show(watching.view, live.monitor)
-    watching.panels.side.open("demo")
+    show(watching.view, live.monitor, demo)
+    click(watching.panels.faults)
     assert watching.panels.demo.isVisible()
-    host.demo = None
     show(watching.view, live.monitor)
     assert not watching.panels.demo.isVisible()
 
@@ -264,15 +266,15 @@ async def test_the_demo_panel_is_there_for_our_own_gateway_only(
 # Hold
 
 
-async def test_space_pauses_and_l_goes_back_to_live(watching: MainWindow, live: Story) -> None:
-    QTest.keyClick(watching, Qt.Key.Key_P, Qt.KeyboardModifier.ControlModifier)
+async def test_ctrl_p_pauses_and_ctrl_l_goes_back_to_live(watching: MainWindow, live: Story) -> None:
+    press(watching, "Ctrl+P")
     assert watching.panels.header.pause.text() == "Go live"
     live.now_s += 10
     for node in ("node1", "node2", "node3"):
         live.status(node, leader="node2", term=5)
     watching.pacer.refresh()
     assert watching.panels.nodes.tiles["node1"].tile.state == "Leader"
-    QTest.keyClick(watching, Qt.Key.Key_L, Qt.KeyboardModifier.ControlModifier)
+    press(watching, "Ctrl+L")
     assert not watching.view.is_paused
     assert watching.panels.nodes.tiles["node2"].tile.state == "Leader"
 
@@ -310,19 +312,19 @@ async def test_present_is_in_view_whatever_the_user_holds(watching: MainWindow, 
     assert all(tile.tile.is_lost for tile in panels.nodes.tiles.values())
     if held == "graphs":
         assert (panels.charts.visible_ns(), panels.header.pause.text()) == (axis, "Reset zoom")
-        panels.header.pause.click()
+        click(panels.header.pause)
         assert (panels.charts.range.selected, panels.header.pause.text()) == (None, "Pause")
     else:
         assert rows.indexAt(QPoint()).data() == first
     if held == "timeline":
         assert timeline.incident_list.newer.isVisible()
-        timeline.incident_list.newer.click()
+        click(timeline.incident_list.newer)
         assert timeline.incidents.entries[0].incident is not None
 
 
 async def test_pause_shows_the_present_health_in_its_colour(watching: MainWindow, live: Story) -> None:
     header = watching.panels.header
-    header.pause.click()
+    click(header.pause)
     stop_all(live)
     watching.pacer.refresh()
     assert header.headline.text == "Healthy"
@@ -340,12 +342,12 @@ async def test_space_belongs_to_the_control_that_has_the_focus(watching: MainWin
 
 async def test_pause_button_pauses_and_becomes_go_live(watching: MainWindow) -> None:
     header = watching.panels.header
-    header.pause.click()
+    click(header.pause)
     assert header.pause.text() == "Go live"
     assert header.time.text().startswith("Paused at ")
     assert header.live.text() == "Now: Healthy"
     assert header.headline.duration.endswith(", paused")
-    header.pause.click()
+    click(header.pause)
     assert header.pause.text() == "Pause"
 
 
@@ -361,8 +363,8 @@ async def test_simulated_data_is_marked_demo_also_for_a_cluster_by_url(window: M
     assert window.windowTitle() == "Demo [DEMO] · Helios"
 
 
-async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: Story) -> None:
-    watching.panels.timeline.event_activated.emit(live.monitor.log.first)
+async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow, live: Story, until: Until) -> None:
+    await click_event(watching, live.monitor.log.first, until)
     assert watching.panels.inspector.shown is live.monitor.log[live.monitor.log.first]
 
 
@@ -372,15 +374,15 @@ async def test_choosing_an_event_shows_it_in_the_inspector(watching: MainWindow,
 async def test_theme_is_saved_and_applied_to_all_widgets(
     qapp: QApplication, watching: MainWindow, host: FakeHost
 ) -> None:
-    watching.commands["theme.light"].trigger()
+    choose_action(watching.commands["theme.light"])
     assert watching.view.theme is LIGHT
     assert qapp.palette().window().color() == LIGHT.background
     assert host.settings.current.window.theme == "light"
 
 
 async def test_time_format_is_applied_to_all_widgets(watching: MainWindow, host: FakeHost) -> None:
-    watching.pause()
-    watching.commands["times.local"].trigger()
+    click(watching.panels.header.pause)
+    choose_action(watching.commands["times.local"])
     paused = watching.panels.header.time
     assert "UTC+" in paused.text() or "UTC-" in paused.text()
     assert host.settings.current.window.times == "local"
@@ -406,7 +408,7 @@ async def test_mistake_in_the_settings_is_shown_with_its_line_until_it_is_fixed(
 async def test_window_follows_the_files_of_settings_and_saved_clusters(
     watching: MainWindow, host: FakeHost, until: Until
 ) -> None:
-    watching.commands["settings.show"].trigger()
+    choose_action(watching.commands["settings.show"])
     settings = watching.settings_controller.dialog
     assert settings is not None
     host.settings.put(("window", "theme"), "light")
@@ -424,7 +426,8 @@ async def test_first_window_and_dialogs_fit_on_a_small_screen(
 ) -> None:
     monkeypatch.setattr(QScreen, "availableSize", lambda _screen: QSize(1024, 600))
     window = MainWindow(host, qapp, settings, theme=DARK)
-    window.commands["shortcuts.show"].trigger()
+    window.show()
+    press(window, "Ctrl+/")
     for shown in (window, *window.findChildren(QDialog)):
         assert shown.width() < 1024, shown
         assert shown.height() + qapp.style().pixelMetric(QStyle.PixelMetric.PM_TitleBarHeight) <= 600, shown
@@ -439,8 +442,7 @@ async def test_first_window_and_dialogs_fit_on_a_small_screen(
 async def test_every_control_has_a_name_and_can_be_reached_by_keyboard(
     watching: MainWindow, live: Story, host: FakeHost, demo: FakeDemo
 ) -> None:
-    host.demo = demo
-    show(watching.view, live.monitor)
+    show(watching.view, live.monitor, demo)
     assert nameless(watching) == []
     own = (watching.panels.timeline.header, watching.panels.demo, watching.panels.header)
     for panel in own:
@@ -468,7 +470,7 @@ async def test_ctrl_k_offers_every_action_node_and_profile_with_its_keys(
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
     show(watching.view, live.monitor)
-    QTest.keyClick(watching, Qt.Key.Key_K, Qt.KeyboardModifier.ControlModifier)
+    press(watching, "Ctrl+K")
     palette = watching.command_controller.palette
     rows = (palette.model.entry(row) for row in range(palette.model.rowCount()))
     entries = [entry for entry in rows if entry is not None]
@@ -500,7 +502,7 @@ async def test_closing_hides_at_once_and_lets_the_program_end(window: MainWindow
 
 
 async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow, until: Until) -> None:
-    window.start_page.connect_.click()
+    click(window.start_page.connect_)
     await until(lambda: open_dialog(window) is not None)
     window.close()
     await window.shut_down()
@@ -509,9 +511,9 @@ async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow, unt
 
 @pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
 async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
-    watching.panels.graph_actions.ask_range()
     for opened in ("settings.show", "shortcuts.show"):
-        watching.commands[opened].trigger()
+        choose_action(watching.commands[opened])
+    watching.panels.graph_actions.ask_range()
     assert len([dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()]) == 3
     watching.close()
     assert [dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()] == []

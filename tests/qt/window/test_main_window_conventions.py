@@ -12,6 +12,7 @@ from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, show
+from tests.qt.user import choose_action
 from tests.qt.window.test_main_window import watching, window
 
 __all__ = ["watching", "window"]
@@ -26,12 +27,12 @@ def drag(splitter: QSplitter, by: QPoint) -> None:
 
 async def test_help_menu_has_the_docs_and_the_version(watching: MainWindow) -> None:
     assert watching.menuBar().isVisible()
-    watching.commands["help.docs"].trigger()
+    choose_action(watching.commands["help.docs"])
     (docs,) = watching.findChildren(DocsDialog)
     assert "demo" in docs.text.toPlainText()
     docs.text.setSource(docs.text.source().resolved(QUrl("explanation/incidents.md")))
     assert docs.pages.currentItem().text() == "Incidents and alerts"
-    watching.commands["help.about"].trigger()
+    choose_action(watching.commands["help.about"])
     assert [box.text() for box in watching.findChildren(QMessageBox)] == [f"Helios Desktop {program_version()}"]
 
 
@@ -51,7 +52,7 @@ async def test_timeline_keeps_the_room_that_the_user_gave_it(watching: MainWindo
     panels.side.open("inspector")
     assert panels.splitter.sizes()[1] > lists_px + 90
     await until(lambda: panels.charts.height() < graphs_px - 90)
-    watching.commands["window.reset"].trigger()
+    choose_action(watching.commands["window.reset"])
     assert panels.splitter.sizes()[1] < lists_px + 50
 
 

@@ -11,6 +11,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.scene import FakeHost, Story, show
+from tests.qt.user import choose_action, click_row
 
 PICTURE = "<img src='//host/share/a.png'>"
 NODES = [f"{PICTURE}{number}" for number in (1, 2, 3)]
@@ -57,9 +58,9 @@ async def test_no_name_is_taken_for_markup(
     timeline.header.choose_tab(Tab.ALL)
     window.pacer.refresh()
     graphs.selection.show(list(graphs.selection.titles))
+    choose_action(window.commands["verdict.why"])
+    click_row(timeline.incident_list, timeline.incidents.index(0, 0))
     window.panels.graph_actions.show_table()
-    window.commands["verdict.why"].trigger()
-    timeline.event_activated.emit(timeline.incidents.entries[0].number or 0)
     assert [text for text in as_markup(window) if PICTURE in text] == []
     window.close()
     await window.shut_down()

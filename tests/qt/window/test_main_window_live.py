@@ -19,6 +19,7 @@ from helios_gateway.demo.embedded_gateway import embedded_gateway
 from helios_gateway.demo.fault_client import DemoClient
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, show
+from tests.qt.user import click
 
 
 @pytest.mark.slow
@@ -29,7 +30,7 @@ async def test_failover_and_lost_gateway_are_shown(
     window = MainWindow(host, qapp, settings, theme=DARK)
     window.show()
     async with embedded_gateway(seed=4, speed=5) as gateway:
-        host.demo = DemoClient(gateway.url, gateway.username, gateway.password)
+        demo = DemoClient(gateway.url, gateway.username, gateway.password)
         config = ClusterConfig(
             "Demo",
             (parse_address(gateway.url),),
@@ -40,7 +41,7 @@ async def test_failover_and_lost_gateway_are_shown(
         )
         monitor = Monitor(config, now_ns=make_clock(), rng=random.Random(1))
         running = asyncio.create_task(monitor.run())
-        show(window.view, monitor)
+        show(window.view, monitor, demo)
         panels = window.panels
         await until(lambda: panels.header.headline.text == "Healthy")
         assert panels.header.live.text() == "Live"
@@ -51,16 +52,16 @@ async def test_failover_and_lost_gateway_are_shown(
         button = panels.demo.leader
         places = button.geometry(), panels.faults.geometry()
         assert button.text() == "Stop the leader"
-        button.click()
-        panels.faults.click()
-        panels.demo.nodes[first].click()
+        click(button)
+        click(panels.faults)
+        click(panels.demo.nodes[first])
         await until(lambda: panels.demo.buttons["stop"].is_on)
         await until(lambda: panels.nodes.tiles[first].tile.state == "Stopped")
         await until(lambda: monitor.state.health.leader not in {None, first})
-        panels.faults.click()
+        click(panels.faults)
         await until(lambda: button.text() == f"Start {first}" and not panels.header.why.isHidden())
         assert (button.geometry(), panels.faults.geometry()) == places
-        button.click()
+        click(button)
         await until(lambda: button.text() == "Stop the leader")
         assert panels.header.live.text() == "Live"
 

@@ -18,6 +18,7 @@ from tests.core.export.reported import read_page, report
 from tests.fixtures.journals.hostile import make
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
+from tests.qt.user import choose_action
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -69,7 +70,7 @@ async def test_recording_with_damaged_metadata_is_shown(
     replay = await show(path)
     assert window.view.source is replay
     await until(lambda: window.panels.history.overview is not None)
-    window.commands["recording.save"].trigger()
+    choose_action(window.commands["recording.save"])
 
 
 @pytest.mark.slow
@@ -78,7 +79,7 @@ async def test_incident_report_of_an_opened_recording_covers_the_same_range_as_t
 ) -> None:
     path = make(tmp_path / "a.helios")
     await show(path)
-    window.commands["recording.report"].trigger()
+    choose_action(window.commands["recording.report"])
     (dialog,) = window.findChildren(SaveDialog)
     assert [one.text() for one in dialog.spans.buttons() if one.isChecked()] == ["Everything recorded"]
     target = tmp_path / "window.html"

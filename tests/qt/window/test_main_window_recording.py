@@ -14,6 +14,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.wording.connection_text import recording_text
 from tests.qt.recordings import Until, journal, written
 from tests.qt.scene import NS, FakeHost, SpyMonitor, Story, show
+from tests.qt.user import click
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -62,10 +63,10 @@ async def test_header_shows_the_size_of_the_recording(window: MainWindow, tmp_pa
 
 async def test_live_in_the_header_opens_the_node_with_the_worst_connection(window: MainWindow, live: Story) -> None:
     show(window.view, live.monitor)
-    window.panels.header.live.click()
+    click(window.panels.header.live)
     assert window.view.node == "node1"
     live.phase("node3", Phase.BACKOFF)
-    window.panels.header.live.click()
+    click(window.panels.header.live)
     assert window.view.node == "node3"
     assert window.panels.side.is_open("node")
 

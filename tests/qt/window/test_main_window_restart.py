@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QApplication
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.scene import FakeHost, Story, show
+from tests.qt.user import choose_action
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)
 
@@ -26,7 +27,7 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
         lambda window: show(window.view, live.monitor),
         lambda window: window.view.navigator.toggle_all_clusters(),
         lambda window: window.view.navigator.show_start_page(),
-        lambda window: window.commands["window.full"].trigger(),
+        lambda window: choose_action(window.commands["window.full"]),
         lambda window: window.panels.charts.toggle(rng.choice(["latency", "commit_rate", "term"])),
         lambda window: window.panels.charts.range.follow(rng.choice([300, 3_600])),
         lambda window: window.panels.show_why(),

@@ -11,6 +11,7 @@ from helios_desktop.qt.window.layout import tab_stops
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
+from tests.qt.user import choose_action
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
 
@@ -53,7 +54,7 @@ async def test_graphs_can_be_read_as_a_table(
     window.show()
     show(window.view, recorded.monitor)
     await until(lambda: bool(window.panels.history.accessibleDescription()))
-    window.commands["graphs.table"].trigger()
+    choose_action(window.commands["graphs.table"])
     (table,) = (table for table in window.findChildren(QTableView) if table.isVisible())
     assert table.accessibleName()
     await until(lambda: table.model().rowCount() > 0)

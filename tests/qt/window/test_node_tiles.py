@@ -1,8 +1,6 @@
 """Node tiles: each keeps its place, and stale values are marked."""
 
 import pytest
-from PySide6.QtCore import Qt
-from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
 
@@ -15,6 +13,7 @@ from helios_desktop.qt.wording.tile_text import TileValue
 from helios_gateway.simulation.engine.faults import Partition, Start, Stop
 from tests.qt.scene import Story, show
 from tests.qt.simulated import SimulatedStory
+from tests.qt.user import click
 
 
 @pytest.fixture
@@ -87,9 +86,9 @@ def test_click_opens_a_node_and_another_one_closes_it(nodes: NodeTiles, view: Vi
     show(view, live.monitor)
     nodes.refresh()
     tile = nodes.tiles["node2"]
-    QTest.mouseClick(tile, Qt.MouseButton.LeftButton)
+    click(tile)
     assert view.node == "node2"
-    QTest.mouseClick(tile, Qt.MouseButton.LeftButton)
+    click(tile)
     assert view.node is None
 
 
@@ -112,7 +111,7 @@ def test_value_that_is_turned_off_is_a_link_to_the_subscriptions(
     nodes.refresh()
     (link,) = (link for link in nodes.tiles["node2"].links if link.isVisible())
     with qtbot.waitSignal(view.subscriptions_requested):
-        QTest.mouseClick(link, Qt.MouseButton.LeftButton)
+        click(link)
     assert (link.accessibleName(), view.node) == ("Uptime of node2: turned off", None)
     live.sent_subscribe("node1", ALL_TOPICS)
     nodes.refresh()

@@ -12,6 +12,7 @@ from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import MIN_PX
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
+from tests.qt.user import choose_action, click
 
 pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propagateSizeHints", "raise", extend=True)]
 
@@ -19,11 +20,12 @@ pytestmark = [pytest.mark.slow(keep_every=5), pytest.mark.qt_log_ignore("propaga
 @pytest.fixture
 async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: Story) -> AsyncIterator[MainWindow]:
     """Give a window that shows a live demo."""
-    host.open(live).demo = host.demo = FakeDemo()
+    opened = host.open(live)
+    opened.demo = FakeDemo()
     made = MainWindow(host, qapp, settings, theme=DARK)
     made.resize(1280, 800)
     made.show()
-    show(made.view, live.monitor)
+    made.view.navigator.show(opened)
     yield made
     made.close()
     await made.shut_down()
@@ -32,9 +34,9 @@ async def window(qapp: QApplication, host: FakeHost, settings: QSettings, live: 
 
 async def test_click_on_a_node_opens_it_and_closing_the_panel_closes_it(window: MainWindow) -> None:
     side, tile = window.panels.side, window.panels.nodes.tiles["node2"]
-    QTest.mouseClick(tile, Qt.MouseButton.LeftButton)
+    click(tile)
     assert (side.is_open("node"), side.title.text()) == (True, "node2")
-    QTest.mouseClick(side.close_, Qt.MouseButton.LeftButton)
+    click(side.close_)
     assert (side.isHidden(), window.view.node) == (True, None)
     window.view.open_node("node1")
     window.view.open_node(None)
@@ -52,7 +54,7 @@ async def test_enter_opens_the_node_with_the_focus(window: MainWindow, until: Un
 
 async def test_next_incident_has_the_focus_so_that_enter_opens_it(window: MainWindow, until: Until) -> None:
     window.activateWindow()
-    window.commands["events.next"].trigger()
+    choose_action(window.commands["events.next"])
     await until(window.panels.timeline.incident_list.hasFocus)
 
 
@@ -67,9 +69,9 @@ async def test_focus_returns_to_the_timeline_when_the_panel_closes(window: MainW
 
 
 async def test_why_opens_by_its_key_and_closes_by_the_same(window: MainWindow) -> None:
-    window.commands["verdict.why"].trigger()
+    choose_action(window.commands["verdict.why"])
     assert window.panels.side.title.text() == "Why the cluster is healthy"
-    window.commands["verdict.why"].trigger()
+    choose_action(window.commands["verdict.why"])
     assert window.panels.side.isHidden()
 
 
@@ -80,7 +82,7 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Sto
     live.tick()
     window.pacer.refresh()
     header, side = window.panels.header, window.panels.side
-    header.why.click()
+    click(header.why)
     assert (side.is_open("why"), header.why.isHidden()) == (True, True)
     side.setFocus()
     QTest.keyClick(window.panels.why.text, Qt.Key.Key_Escape)
@@ -88,10 +90,10 @@ async def test_why_is_not_offered_while_it_is_open(window: MainWindow, live: Sto
 
 
 async def test_other_faults_open_the_drawer(window: MainWindow) -> None:
-    window.panels.faults.click()
+    click(window.panels.faults)
     assert window.panels.side.is_open("demo")
     assert window.panels.side.width() == MIN_PX
-    window.panels.faults.click()
+    click(window.panels.faults)
     assert window.panels.side.isHidden()
     show(window.view, None)
     assert window.panels.faults.isHidden()
@@ -131,6 +133,5 @@ async def test_panel_takes_the_place_of_the_graphs_in_a_narrow_window(window: Ma
 async def test_faults_are_offered_only_for_the_demo(window: MainWindow, host: FakeHost, live: Story) -> None:
     action = window.commands["panel.demo"]
     assert action.isEnabled()
-    host.demo = None
     show(window.view, live.monitor)
     assert not action.isEnabled()

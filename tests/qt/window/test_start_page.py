@@ -15,6 +15,8 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until, journal
 from tests.qt.scene import FakeDemo, FakeHost, Story, show
+from tests.qt.user import choose_action, click, press
+from tests.qt.window.steps import manage
 
 pytestmark = pytest.mark.slow(keep_every=3)
 
@@ -61,12 +63,6 @@ def names(window: MainWindow) -> list[str]:
     return [row.saved_cluster.name for row in window.start_page.saved_clusters]
 
 
-def manage(window: MainWindow, row: int, title: str) -> None:
-    """Choose an entry in the menu of a saved cluster."""
-    page = window.start_page
-    next(action for action in page.menu(page.saved_clusters[row]).actions() if action.text() == title).trigger()
-
-
 async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_password(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
@@ -79,8 +75,9 @@ async def test_cluster_is_removed_without_a_question_and_comes_back_with_its_pas
     manage(window, 0, "Remove")
     await until(lambda: not names(window))
     assert (page.undo.isVisible(), page.undo.text()) == (True, "Undo: remove “shop-stage”")
-    page.undo.click()
-    page.undo.click()
+    click(page.undo)
+    await until(lambda: names(window) == ["shop-stage"])
+    click(page.undo)
     await until(page.undo.isHidden)
     assert names(window) == ["shop-prod", "shop-stage"]
     assert await host.secrets.get("prod", "password") == "hush"
@@ -103,8 +100,8 @@ async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: Fa
 
 async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: MainWindow, live: Story) -> None:
     show(window.view, live.monitor)
-    for go_back in (window.start_page.back.click, lambda: QTest.keyClick(window, Qt.Key.Key_Escape)):
-        window.commands["clusters.manage"].trigger()
+    for go_back in (lambda: click(window.start_page.back), lambda: press(window, "Esc")):
+        choose_action(window.commands["clusters.manage"])
         assert (window.start_page.back.isVisible(), window.start_page.back.text()) == (True, "Back to Demo")
         go_back()
         assert window.panels.isVisible()
@@ -144,7 +141,7 @@ async def test_recent_recordings_are_listed_and_open_again(
     window.hide()
     window.show()
     await until(lambda: len(window.start_page.recordings) == 1)
-    window.start_page.recordings[0].click()
+    click(window.start_page.recordings[0])
     await until(lambda: host.recordings == [path])
 
 
@@ -153,18 +150,15 @@ async def test_a_cluster_of_the_last_session_asks_to_sign_in(window: MainWindow,
     save(window, host, PROD)
     for row in window.start_page.saved_clusters:
         assert "Password not saved" in row.accessibleName()
-    *_others, discard = window.start_page.menu(window.start_page.saved_clusters[0]).actions()
-    discard.trigger()
+    manage(window, 0, "Do not restore")
     assert host.asked == [("forget", PROD)]
 
 
 async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     window: MainWindow, host: FakeHost, recorded: Story, until: Until
 ) -> None:
-    host.demo = FakeDemo()
-    show(window.view, recorded.monitor)
-    host.demo = None
+    show(window.view, recorded.monitor, FakeDemo())
     show(window.view, None)
     await until(lambda: bool(window.start_page.recordings))
-    window.start_page.recordings[0].click()
+    click(window.start_page.recordings[0])
     await until(lambda: host.recordings == [recorded.monitor.history])

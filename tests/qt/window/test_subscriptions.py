@@ -20,6 +20,7 @@ from helios_gateway.simulation.engine.faults import Stop
 from tests.qt.real_cluster import RealCluster
 from tests.qt.scene import Story, view_of
 from tests.qt.simulated import SimulatedStory
+from tests.qt.user import click
 
 
 def header_of(qtbot: QtBot, view: ViewContext) -> Header:
@@ -33,16 +34,16 @@ def header_of(qtbot: QtBot, view: ViewContext) -> Header:
 
 def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot, live: Story) -> None:
     header = header_of(qtbot, view_of(live))
-    header.subscriptions.click()
+    click(header.subscriptions)
     popover = header.subscriptions.popover
-    QTest.mouseClick(popover.switches[Topic.UPTIME], Qt.MouseButton.LeftButton)
+    click(popover.switches[Topic.UPTIME])
     assert live.monitor.topics == ALL_TOPICS - {Topic.UPTIME}
     assert header.subscriptions.accessibleName() == "Subscriptions, 6 of 7"
     live.sent_subscribe("node1", live.monitor.topics)
-    popover.none.click()
+    click(popover.none)
     assert not any(switch.isChecked() for switch in popover.switches.values())
     assert popover.switches[Topic.UPTIME].traffic == "off since 22:13"
-    popover.all.click()
+    click(popover.all)
     assert (live.monitor.topics, popover.isVisible()) == (ALL_TOPICS, True)
     QTest.keyClick(popover, Qt.Key.Key_Escape)
     assert not popover.isVisible()
@@ -52,7 +53,7 @@ def test_switches_apply_at_once_and_only_escape_closes_the_popover(qtbot: QtBot,
 def test_first_switch_has_a_focus_ring_only_for_the_keyboard(qtbot: QtBot, live: Story, by_keyboard: bool) -> None:
     header = header_of(qtbot, view_of(live))
     header.setAttribute(Qt.WidgetAttribute.WA_KeyboardFocusChange, by_keyboard)
-    header.subscriptions.click()
+    click(header.subscriptions)
     switch = header.subscriptions.popover.switches[Topic.STATUS]
     qtbot.waitUntil(switch.hasFocus)
     assert (switch.grab().toImage().pixelColor(1, switch.height() // 2) == theme_of(switch).accent) is by_keyboard
@@ -67,7 +68,7 @@ def test_etcd_has_no_subscriptions(qtbot: QtBot, story: Story) -> None:
 def test_switches_are_disabled_if_the_gateway_passes_on_everything(qtbot: QtBot, live: Story) -> None:
     live.monitor._is_relayed = True
     header = header_of(qtbot, view_of(live))
-    header.subscriptions.click()
+    click(header.subscriptions)
     assert not any(switch.isEnabled() for switch in header.subscriptions.popover.switches.values())
 
 
@@ -121,7 +122,7 @@ async def test_status_off_is_the_headline_and_a_fault_is_found_when_it_is_on_aga
     await made.run(15)
     assert not monitor.state.open_incidents
     assert (header.turn_on.isVisible(), header.why.isVisible()) == (True, False)
-    header.turn_on.click()
+    click(header.turn_on)
     made.subscribe(monitor.topics)
     await made.run(8)
     assert [incident.nodes for incident in monitor.state.open_incidents] == [(leader,)]

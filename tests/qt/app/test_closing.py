@@ -1,0 +1,105 @@
+"""Ctrl+W and Esc close what is in front, and monitoring never ends unnoticed."""
+
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.recordings.example import write_example
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt.recordings import Until
+from tests.qt.scene import Story
+from tests.qt.user import choose_action, click, press
+
+pytestmark = [pytest.mark.slow(keep_every=4), pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+
+LIVE = ("Demo [DEMO] · Helios", "Pause")
+
+
+@pytest.fixture
+async def window(recorded: Story, host: WindowHost, program: Program) -> AsyncIterator[MainWindow]:
+    """Give a window that shows the first of two open clusters, which has had an election."""
+    for story in (recorded, Story(name="Other", environment="")):
+        opened = OpenCluster(story.monitor.config)
+        opened.monitor = story.monitor
+        program.fleet.add(opened)
+    yield host.window
+    assert not host.window.is_closed
+
+
+def seen(window: MainWindow) -> tuple[str, str]:
+    """Return the title, and the text of the button that pauses or leads back; "" on a page."""
+    button = window.panels.header.pause
+    return window.windowTitle(), button.text() if button.isVisible() else ""
+
+
+async def go_to(place: str, window: MainWindow, story: Story, until: Until) -> None:
+    match place:
+        case "paused":
+            press(window, "Ctrl+P")
+        case "past":
+            await until(lambda: window.panels.history.overview is not None)
+            window.panels.history.setFocus()
+            press(window, "Home")
+            await until(lambda: window.windowTitle().startswith("REPLAY"))
+        case "past incident":
+            incident = next(one.body for one in story.monitor.log.events(0) if isinstance(one.body, Incident))
+            window.view.navigator.open_incident(incident)
+            await until(lambda: window.panels.title.isVisible() and window.view.is_replay)
+        case page:
+            choose_action(window.commands[page])
+
+
+@pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
+@pytest.mark.parametrize("place", ["paused", "past", "past incident", "clusters.all", "clusters.manage"])
+async def test_key_leads_back_to_the_live_cluster(
+    window: MainWindow, host: WindowHost, recorded: Story, until: Until, place: str, keys: str
+) -> None:
+    await go_to(place, window, recorded, until)
+    assert seen(window) != LIVE
+    press(window, keys)
+    assert seen(window) == LIVE
+    assert (window.panels.nodes.isVisible(), window.panels.side.isVisible(), len(host.opened)) == (True, False, 2)
+
+
+@pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
+async def test_closing_a_page_keeps_the_pause_behind_it(window: MainWindow, keys: str) -> None:
+    press(window, "Ctrl+P")
+    choose_action(window.commands["clusters.all"])
+    press(window, keys)
+    assert seen(window) == (LIVE[0], "Go live")
+
+
+async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWindow, host: WindowHost) -> None:
+    click(window.panels.nodes.tiles["node2"])
+    press(window, "Esc, Esc, Esc")
+    assert (seen(window), window.panels.side.isVisible(), len(host.opened)) == (LIVE, False, 2)
+
+
+async def test_file_is_closed_by_ctrl_w_only_and_the_cluster_behind_it_stays(
+    window: MainWindow, host: WindowHost, tmp_path: Path, until: Until
+) -> None:
+    write_example(path := tmp_path / "example.helios")
+    await host.show_recording(path)
+    await until(window.panels.title.isVisible)
+    press(window, "Esc, Esc, Esc")
+    assert (seen(window)[1], window.panels.title.isVisible()) == ("Close recording", False)
+    assert window.commands["view.close"].text() == "C&lose the recording"
+    press(window, "Ctrl+W")
+    assert (seen(window), len(host.opened)) == (LIVE, 2)
+
+
+async def test_ctrl_w_closes_one_live_cluster_and_says_so(window: MainWindow, host: WindowHost, until: Until) -> None:
+    banner = window.panels.banner
+    press(window, "Ctrl+W")
+    await until(lambda: banner.text == "Demo was closed, and is no longer monitored.")
+    assert (seen(window), len(host.opened)) == (("Other · Helios", "Pause"), 1)
+    press(window, "Ctrl+W")
+    await until(lambda: banner.text == "Other was closed, and is no longer monitored.")
+    assert (window.start_page.isVisible(), banner.isVisible()) == (True, True)
+    press(window, "Ctrl+W, Esc")
+    assert window.start_page.isVisible()
