@@ -192,12 +192,17 @@ class _Loop(qasync.QEventLoop):  # type: ignore[misc]  # qasync has no types
     def _run_ready(self) -> None:
         """Run the ready callbacks. Those that they schedule run in the next iteration, after Qt's events."""
         # Qt can process events while this loop does not run. Since Python 3.14, a task that is resumed then is lost.
-        number = len(self._ready) if self.is_running() else 0
+        # So is one that is resumed while another task lets Qt process events.
+        if not self.is_running() or asyncio.current_task(self) is not None:
+            return
+        number = len(self._ready)
         while number and self._ready:  # a callback can run Qt's loop, which then runs the others
             number -= 1
             handle = self._ready.popleft()
             if not handle.cancelled():
                 handle._run()
+        if self._ready and not self._ready_timer.isActive():
+            self._ready_timer.start(0)
 
     def call_later(
         self, delay: float, callback: Callable[..., object], *args: Any, context: Context | None = None

@@ -137,7 +137,7 @@ class Navigator(QObject):
 
     def close(self) -> None:
         """Close what is in front, and nothing else."""
-        if isinstance(self._shown, Live):
+        if isinstance(self._shown, Live) and self._shown.incident is None:
             self.stop_requested.emit(self._shown.cluster)
         elif isinstance(self._shown, File):
             self.go_live()

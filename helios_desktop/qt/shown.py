@@ -159,7 +159,9 @@ def present(shown: Shown) -> Shown:
 
 def closed(shown: Shown) -> Shown:
     """Close what is in front. For the live cluster itself nothing changes: only its owner can stop monitoring it."""
-    return shown.behind or StartPage() if isinstance(shown, Page) else present(shown)
+    if isinstance(shown, Page):
+        return shown.behind or StartPage()
+    return with_incident(shown, None) if isinstance(shown, Live) else present(shown)
 
 
 def escaped(shown: Shown) -> Shown:

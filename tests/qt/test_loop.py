@@ -230,6 +230,13 @@ async def test_callbacks_run_while_one_of_them_runs_qts_loop(qapp: QApplication)
     assert seen == ["next", "nested"]
 
 
+async def test_task_is_not_lost_while_another_one_lets_qt_process_events(qapp: QApplication) -> None:
+    other = asyncio.create_task(asyncio.sleep(0, "done"))
+    qapp.processEvents()
+    await asyncio.wait([other], timeout=60)
+    assert other.result() == "done"
+
+
 async def test_a_dialog_is_awaited_while_other_tasks_go_on(qapp: QApplication, until: Until) -> None:
     dialog = QDialog()
     turns = 0

@@ -77,7 +77,7 @@ TABLE = """
 from     close  escape present pause   show_a  show_b file   journal lasting over    leave  both_open b_open  none_open
 start    =      =      =       =       a       b      file   =       =       =       =      a         b       =
 a        =      =      =       paused  =       b      file/a past    a!      paused? =      =         b       start
-a!       =      =      =       paused! =       b      file/a past    =       paused? a      =         b       start
+a!       a      a      =       paused! =       b      file/a past    =       paused? a      =         b       start
 paused   a      a      a       =       =       b      file/a past    a!      paused? =      =         b       start
 paused!  a!     a!     a!      =       =       b      file/a past    a!      paused? paused =         b       start
 paused?  a      a      a       =       =       b      file/a past?   a!      =       paused =         b       start

@@ -69,8 +69,9 @@ def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:
             entry for entry in current.actions() if entry.text().replace("&", "").startswith(title)
         ]
         assert entries, f"no entry {title!r} among {[entry.text() for entry in current.actions()]}"
+        below = entries[0].menu()  # a menu may be deleted by the click
         click(current, current.actionGeometry(entries[0]).center())
-        if isinstance(below := entries[0].menu(), QMenu):
+        if isinstance(below, QMenu):
             current = below
 
 

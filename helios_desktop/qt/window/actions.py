@@ -36,13 +36,14 @@ _IN_FRONT: Final = {
 def action_context(view: ViewContext) -> ActionContext:
     """Return what decides which actions are available."""
     source, monitor, shown = view.source, view.monitor, view.navigator.shown
+    is_incident = isinstance(shown, Live) and shown.incident is not None
     return ActionContext(
         is_watching=source is not None,
         is_connected=monitor is not None,
         has_history=source is not None and source.history is not None,
         is_replay=view.is_replay,
         has_live=live_of(shown) is not None,
-        in_front="" if shown == StartPage() else _IN_FRONT[type(shown)],
+        in_front="" if shown == StartPage() else "the incident" if is_incident else _IN_FRONT[type(shown)],
         is_demo=view.demo is not None,
         compares_data=monitor is not None and monitor.can_compare_data,
     )

@@ -82,8 +82,9 @@ class DemoPanel(QWidget):
 
     def _follow_source(self) -> None:
         """Remember the active faults of a demo cluster until another one is shown."""
-        demo = self._view.demo
-        if demo is not None and demo.url != self.address.text():
+        if (demo := self._view.demo) is None:
+            return
+        if demo.url != self.address.text():
             self._speed = _SPEEDS[0]
             self._since_ns.clear()
             show_text(self.address, demo.url)

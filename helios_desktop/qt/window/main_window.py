@@ -231,7 +231,10 @@ class MainWindow(QMainWindow):
             self.start_page.take_focus()
         self.commands.set_context(action_context(self.view))
         self._count_alerts()
-        self.pacer.refresh()
+        if self.view.navigator.incident is None:
+            self.pacer.refresh()
+        else:
+            self.pacer.request_refresh()  # its panel and range are still to come, and the graphs are drawn once
 
     def _can_wait(self) -> bool:
         """Return whether periodic messages can be drawn later without a visible difference."""

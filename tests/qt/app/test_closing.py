@@ -5,13 +5,14 @@ from pathlib import Path
 
 import pytest
 
-from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.model.observation import Phase
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.core.recordings.example import write_example
 from helios_desktop.qt.app.program import Program
 from helios_desktop.qt.app.window_host import WindowHost
 from helios_desktop.qt.window.main_window import MainWindow
-from tests.qt.recordings import Until
+from tests.core.cluster.scene import STOPPED
+from tests.qt.recordings import Until, go_on, written
 from tests.qt.scene import Story
 from tests.qt.user import choose_action, click, press
 
@@ -42,12 +43,17 @@ async def go_to(place: str, window: MainWindow, story: Story, until: Until) -> N
         case "paused":
             press(window, "Ctrl+P")
         case "past":
-            await until(lambda: window.panels.history.overview is not None)
+            window.panels.charts.range.follow(30)  # the bar appears once the recording is longer than the graphs
+            await until(window.panels.history.isVisible)
             window.panels.history.setFocus()
             press(window, "Home")
             await until(lambda: window.windowTitle().startswith("REPLAY"))
         case "past incident":
-            incident = next(one.body for one in story.monitor.log.events(0) if isinstance(one.body, Incident))
+            (incident,) = story.monitor.state.open_incidents
+            story.phase("node1", Phase.SYNCING)
+            story.phase("node1", Phase.LIVE)
+            go_on(story, 70, leader="node2", term=5)
+            await written(story, until)
             window.view.navigator.open_incident(incident)
             await until(lambda: window.panels.title.isVisible() and window.view.is_replay)
         case page:
@@ -72,6 +78,20 @@ async def test_closing_a_page_keeps_the_pause_behind_it(window: MainWindow, keys
     choose_action(window.commands["clusters.all"])
     press(window, keys)
     assert seen(window) == (LIVE[0], "Go live")
+
+
+@pytest.mark.parametrize("keys", ["Ctrl+W", "Esc"])
+async def test_key_closes_an_incident_that_lasts_and_not_its_cluster(
+    window: MainWindow, host: WindowHost, recorded: Story, keys: str
+) -> None:
+    for node in ("node2", "node3"):
+        recorded.frame(node, "error", STOPPED)
+    recorded.now_s += 2
+    recorded.tick()
+    window.view.navigator.open_incident(recorded.monitor.state.open_incidents[0])
+    assert (window.panels.why.isVisible(), window.commands["view.close"].text()) == (True, "C&lose the incident")
+    press(window, keys)
+    assert (window.panels.why.isVisible(), window.panels.nodes.isVisible(), len(host.opened)) == (False, True, 2)
 
 
 async def test_escape_closes_the_side_panel_and_never_a_cluster(window: MainWindow, host: WindowHost) -> None:

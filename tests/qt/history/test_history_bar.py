@@ -20,6 +20,7 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.overview import EventDensity, Missing, MissingPeriod, RecordingOverview
 from helios_desktop.qt.history.history_bar import MAX_GRAPH_RANGES, HistoryBar
 from helios_desktop.qt.history.history_text import describe_time
+from helios_desktop.qt.navigator import Navigator
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from tests.qt.recordings import Until
@@ -66,10 +67,9 @@ def test_moving_stops_at_the_ends(minutes: int) -> None:
 async def bar(qapp: QApplication, recorded: Story, until: Until) -> AsyncIterator[HistoryBar]:
     """Give the history of a cluster that is being recorded."""
     view = ViewContext(DARK, TimeStyle.UTC)
-    made = HistoryBar(view, lambda: (recorded.now_ns - GRAPHS_NS, recorded.now_ns))
+    made = HistoryBar(view, lambda: (recorded.now_ns - GRAPHS_NS, recorded.now_ns), tuple)
     made.resize(1_280, made.height())
     show(view, recorded.monitor)
-    made.show_source(recorded.monitor)
     made.refresh()
     await until(lambda: made.overview is not None)
     yield made
@@ -92,9 +92,11 @@ def x_of(bar: HistoryBar, at_ns: int) -> int:
     return 168 + round(bar.scale.x_of(at_ns))
 
 
-def sought_by(bar: HistoryBar) -> list[int]:
+@pytest.fixture
+def sought(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """Give the times that the navigator is asked for."""
     found: list[int] = []
-    bar.seek_requested.connect(found.append)
+    monkeypatch.setattr(Navigator, "seek", lambda _navigator, at_ns: found.append(at_ns))
     return found
 
 
@@ -134,8 +136,8 @@ async def test_overview_is_reloaded_when_the_visible_range_grows(
     await until(lambda: bar.overview is not None and bar.overview.density.since_ns <= bar.shown_range[0])
 
 
-async def test_click_and_each_step_of_a_drag_seek(bar: HistoryBar) -> None:
-    seek_requested, first_ns = sought_by(bar), bar.whole[0]
+async def test_click_and_each_step_of_a_drag_seek(bar: HistoryBar, sought: list[int]) -> None:
+    first_ns = bar.whole[0]
     QTest.mousePress(bar, Qt.MouseButton.LeftButton, pos=QPoint(x_of(bar, first_ns + 2 * NS), 20))
     for second in (3, 4):
         QTest.mouseMove(bar, QPoint(x_of(bar, first_ns + second * NS), 20))
@@ -143,7 +145,7 @@ async def test_click_and_each_step_of_a_drag_seek(bar: HistoryBar) -> None:
     QTest.mouseRelease(bar, Qt.MouseButton.LeftButton)
     pixel_ns = bar.scale.span_ns / bar.scale.width_px
     expected = [first_ns + 2 * NS, first_ns + 3 * NS, first_ns + 4 * NS, bar.whole[1]]
-    assert all(abs(at_ns - wanted) <= pixel_ns for at_ns, wanted in zip(seek_requested, expected, strict=True))
+    assert all(abs(at_ns - wanted) <= pixel_ns for at_ns, wanted in zip(sought, expected, strict=True))
 
 
 KEYS: list[tuple[Qt.Key, Callable[[HistoryBar, int], int]]] = [
@@ -155,10 +157,11 @@ KEYS: list[tuple[Qt.Key, Callable[[HistoryBar, int], int]]] = [
 
 
 @pytest.mark.parametrize(("key", "expected"), KEYS, ids=lambda value: str(getattr(value, "name", "")))
-async def test_keys_seek(bar: HistoryBar, recorded: Story, key: Qt.Key, expected: Callable[..., int]) -> None:
-    seek_requested = sought_by(bar)
+async def test_keys_seek(
+    bar: HistoryBar, sought: list[int], recorded: Story, key: Qt.Key, expected: Callable[..., int]
+) -> None:
     QTest.keyClick(bar, key)
-    assert seek_requested == [max(bar.whole[0], expected(bar, recorded.now_ns))]
+    assert sought == [max(bar.whole[0], expected(bar, recorded.now_ns))]
 
 
 async def test_wheel_zooms_around_the_pointer_and_0_shows_the_usual_range(bar: HistoryBar) -> None:
@@ -180,8 +183,8 @@ async def test_wheel_zooms_around_the_pointer_and_0_shows_the_usual_range(bar: H
     assert bar.scale.span_ns == before
 
 
-async def test_shift_selects_a_range_and_escape_clears_it(bar: HistoryBar, recorded: Story) -> None:
-    shift, seek_requested, first_ns = Qt.KeyboardModifier.ShiftModifier, sought_by(bar), bar.whole[0]
+async def test_shift_selects_a_range_and_escape_clears_it(bar: HistoryBar, sought: list[int]) -> None:
+    shift, first_ns = Qt.KeyboardModifier.ShiftModifier, bar.whole[0]
     QTest.mousePress(bar, Qt.MouseButton.LeftButton, shift, QPoint(x_of(bar, first_ns + 12 * NS), 20))
     QTest.mouseMove(bar, QPoint(x_of(bar, first_ns + 4 * NS), 20))
     QTest.mouseRelease(bar, Qt.MouseButton.LeftButton, shift)
@@ -189,7 +192,7 @@ async def test_shift_selects_a_range_and_escape_clears_it(bar: HistoryBar, recor
     assert chosen is not None
     assert [round((at_ns - first_ns) / NS) for at_ns in chosen] == [4, 12]
     QTest.keyClick(bar, Qt.Key.Key_Escape)
-    assert (bar.selected_range, seek_requested) == (None, [])
+    assert (bar.selected_range, sought) == (None, [])
 
 
 async def test_accessible_description_has_the_shown_time(bar: HistoryBar) -> None:

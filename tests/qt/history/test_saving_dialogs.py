@@ -132,7 +132,7 @@ async def test_cancel_stops_saving_and_leaves_no_file(
     await until(lambda: not dialog.is_writing)
     assert dialog.message.text() == "Cancelled; no file was written."
     click(dialog.cancel)
-    assert not dialog.isVisible()
+    assert not any(one.isVisible() for one in window.findChildren(SaveDialog))
 
 
 @pytest.mark.slow

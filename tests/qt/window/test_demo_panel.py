@@ -25,6 +25,7 @@ async def panel(view: ViewContext, live: Story, demo: FakeDemo) -> AsyncIterator
     tasks = strict_tasks()
     made = DemoPanel(view, tasks)
     show(view, live.monitor, demo)
+    made.resize(400, 800)
     made.show()
     yield made
     await tasks.close()
@@ -104,7 +105,9 @@ async def test_faults_of_this_demo_are_remembered(
     show(view, Story().monitor)
     show(view, live.monitor, demo)
     assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 5×", True)
-    show(view, live.monitor, FakeDemo())
+    other = FakeDemo()
+    other.url = "http://127.0.0.1:4343"
+    show(view, live.monitor, other)
     assert (panel.buttons["speed"].text(), panel.buttons["slow"].is_on) == ("Speed: 1×", False)
 
 

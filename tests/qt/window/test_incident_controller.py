@@ -121,7 +121,7 @@ async def test_closing_the_panel_or_selecting_an_event_keeps_the_incident(window
 async def test_search_and_history_bar_lead_to_the_incident(window: MainWindow, until: Until) -> None:
     incident, bar = window.view.incident, window.panels.history
     assert incident is not None
-    await until(lambda: bar.overview is not None and bool(bar.incidents()))
+    await until(lambda: bar.overview is not None and bool(window.panels.timeline.incidents.known()))
     bar.setFocus()
     press(bar, "Left")
     window.pacer.refresh()

@@ -66,6 +66,11 @@ def open_dialog(window: MainWindow) -> ConnectDialog | None:
     return next((dialog for dialog in window.findChildren(ConnectDialog) if dialog.isVisible()), None)
 
 
+def report_saved_clusters(host: FakeHost) -> None:
+    """Do what the watcher of their file does."""
+    host.settings.saved_clusters_changed.emit()
+
+
 # Choices
 
 
@@ -81,7 +86,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
 ) -> None:
     monkeypatch.setattr(ClusterCheck, "run", pass_all)
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
-    show(window.view, None)
+    report_saved_clusters(host)
     assert [row.saved_cluster.name for row in window.start_page.saved_clusters] == ["prod"]
     click(window.start_page.saved_clusters[0])
     await until(lambda: open_dialog(window) is not None)
@@ -98,7 +103,7 @@ async def test_saved_clusters_are_listed_and_ask_for_a_missing_password(
 async def test_addresses_of_several_gateways_are_abbreviated(window: MainWindow, host: FakeHost) -> None:
     gateways = ("https://a.example.com", "b.example.com:8443", "https://c.example.com")
     host.saved_clusters.save(SavedCluster(id="p1", name="R&D", addresses=gateways, environment="PROD"))
-    show(window.view, None)
+    report_saved_clusters(host)
     (row,) = window.start_page.saved_clusters
     assert row.accessibleName().startswith("R&D, PROD, 3 servers, a.example.com:443 + 2")
     (action,) = window.command_controller.menus.saved.actions()
@@ -109,18 +114,18 @@ async def test_the_saved_cluster_that_has_the_focus_keeps_it_while_files_change(
     window: MainWindow, host: FakeHost, until: Until
 ) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",)))
-    show(window.view, None)
+    report_saved_clusters(host)
     chosen = window.start_page.saved_clusters[0]
     await until(chosen.isVisible)
     chosen.setFocus()
-    host.settings.saved_clusters_changed.emit()  # as the watcher of the file does
+    report_saved_clusters(host)
     assert window.focusWidget() is chosen is window.start_page.saved_clusters[0]
 
 
 async def test_saved_password_is_used_without_asking(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "kept")
-    show(window.view, None)
+    report_saved_clusters(host)
     click(window.start_page.saved_clusters[0])
     await until(lambda: len(host.configs) == 1)
     assert (host.configs[0].name, host.configs[0].credentials.password) == ("prod", "kept")
@@ -129,7 +134,7 @@ async def test_saved_password_is_used_without_asking(window: MainWindow, host: F
 async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeHost, until: Until) -> None:
     host.saved_clusters.save(SavedCluster(id="p1", name="prod", addresses=("https://gw.example.com",), username="ops"))
     await host.secrets.set("p1", "password", "old")
-    show(window.view, None)
+    report_saved_clusters(host)
     manage(window, 0, "Edit")
     await until(lambda: open_dialog(window) is not None)
     dialog = open_dialog(window)
@@ -147,7 +152,7 @@ async def test_token_replaces_the_saved_password(window: MainWindow, host: FakeH
 async def test_invalid_profile_file_is_reported_on_the_start_page(window: MainWindow, host: FakeHost) -> None:
     host.saved_clusters.path.parent.mkdir(parents=True, exist_ok=True)
     host.saved_clusters.path.write_text("nonsense")
-    show(window.view, None)
+    report_saved_clusters(host)
     assert str(host.saved_clusters.path) in window.start_page.problem.text()
     assert window.start_page.demo.isEnabled()
 
@@ -511,8 +516,8 @@ async def test_closing_the_window_cancels_an_open_dialog(window: MainWindow, unt
 
 @pytest.mark.qt_log_ignore(r"raise\(\)", extend=True)
 async def test_dialogs_close_with_the_window(watching: MainWindow) -> None:
-    for opened in ("settings.show", "shortcuts.show"):
-        choose_action(watching.commands[opened])
+    choose_action(watching.commands["settings.show"])
+    ShortcutsDialog(watching.commands, watching).show()  # the first dialog keeps the user from the menu
     watching.panels.graph_actions.ask_range()
     assert len([dialog for dialog in watching.findChildren(QDialog) if dialog.isVisible()]) == 3
     watching.close()

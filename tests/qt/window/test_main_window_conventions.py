@@ -12,7 +12,7 @@ from helios_desktop.qt.commands.help_dialogs import DocsDialog
 from helios_desktop.qt.window.main_window import MainWindow
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, show
-from tests.qt.user import choose_action
+from tests.qt.user import choose_action, press
 from tests.qt.window.test_main_window import watching, window
 
 __all__ = ["watching", "window"]
@@ -71,7 +71,7 @@ async def test_side_panel_keeps_the_width_that_the_user_gave_it(watching: MainWi
 async def test_all_clusters_has_no_banner_of_one_cluster(watching: MainWindow, live: Story) -> None:
     live.monitor.config = replace(live.monitor.config, remarks=("About this cluster.",))
     show(watching.view, live.monitor)
-    watching.show_all_clusters()
+    choose_action(watching.commands["clusters.all"])
     assert watching.panels.banner.text == ""
-    watching.show_page()
+    press(watching, "Esc")
     assert watching.panels.banner.text == "About this cluster."

@@ -22,7 +22,9 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
 ) -> None:
     rng, expected = random.Random(seed), None
     steps: list[Callable[[MainWindow], object]] = [
-        lambda window: window.resize(rng.randrange(640, 1_200), rng.randrange(480, 700)),
+        lambda window: (
+            None if window.isFullScreen() else window.resize(rng.randrange(640, 1_200), rng.randrange(480, 700))
+        ),
         lambda window: show(window.view, None),
         lambda window: show(window.view, live.monitor),
         lambda window: window.view.navigator.toggle_all_clusters(),
@@ -46,6 +48,7 @@ async def test_window_is_as_it_was_after_any_sequence_of_steps(
 
 def look_of(window: MainWindow) -> tuple[bool, QSize, list[str], int]:
     """Return whether it fills the screen, its size, the graphs, and their range."""
+    QApplication.processEvents()
     charts = window.panels.charts
     graphs = charts.selection.shown(0)
     return window.isFullScreen(), window.size(), graphs, charts.range.length_s
