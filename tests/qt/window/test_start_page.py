@@ -1,6 +1,7 @@
 """The start page: what one can begin with, the saved clusters with their last known state, and recent recordings."""
 
 from collections.abc import AsyncIterator
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -100,7 +101,7 @@ async def test_failure_to_remove_a_cluster_is_shown(window: MainWindow, host: Fa
 
 async def test_saved_clusters_can_be_managed_while_a_cluster_is_open(window: MainWindow, live: Story) -> None:
     show(window.view, live.monitor)
-    for go_back in (lambda: click(window.start_page.back), lambda: press(window, "Esc")):
+    for go_back in (partial(click, window.start_page.back), partial(press, window, "Esc")):
         choose_action(window.commands["clusters.manage"])
         assert (window.start_page.back.isVisible(), window.start_page.back.text()) == (True, "Back to Demo")
         go_back()
