@@ -35,10 +35,6 @@ class AppInterface(Protocol):
     def opened(self) -> tuple[OpenCluster, ...]:
         """All clusters that are open, in the order in which they were opened."""
 
-    @property
-    def waiting(self) -> tuple[SavedCluster, ...]:
-        """Clusters of the last session that need a login. Without an id if they are not saved."""
-
     async def start_demo(self) -> str | None:
         """Open and show the demo cluster. Return None, or a sentence with the reason for a failure."""
 
@@ -47,6 +43,3 @@ class AppInterface(Protocol):
 
     async def open_recording(self, *paths: Path) -> str | None:
         """Show a recording, or logs. Return None, or why it failed as a sentence. The live cluster continues."""
-
-    def discard(self, saved_cluster: SavedCluster) -> None:
-        """Remove a cluster from `waiting`."""

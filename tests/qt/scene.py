@@ -165,7 +165,6 @@ class FakeHost:
         self.recordings: list[Path] = []
         self.error: str | None = None
         self.opened: tuple[OpenCluster, ...] = ()
-        self.waiting: tuple[SavedCluster, ...] = ()
         self.asked: list[tuple[str, OpenCluster | SavedCluster | None]] = []
 
     def journal_of(self, saved_cluster: SavedCluster) -> Path:
@@ -193,10 +192,6 @@ class FakeHost:
         opened.monitor = story.monitor
         self.opened = (*self.opened, opened)
         return opened
-
-    def discard(self, saved_cluster: SavedCluster) -> None:
-        """Write it down."""
-        self.asked.append(("forget", saved_cluster))
 
 
 def show(view: ViewContext, source: ClusterSource | None, demo: DemoAccess | None = None) -> None:

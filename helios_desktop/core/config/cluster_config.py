@@ -41,6 +41,7 @@ class ClusterConfig:
     first_members:       the members to start with if `follows_members`
     opaque_token_life_s: the assumed lifetime of tokens that do not contain one
     login_path:          tried first; "" for the usual order
+    last_username:       offered when the user signs in, if `credentials` have none
     saved_id:            the ID of the saved cluster, "" for none
     metrics_port:        where the members have their metrics, 0 to try the usual ports
     jump_hosts:          SSH connects through these, in order; none to leave that to its configuration
@@ -66,6 +67,7 @@ class ClusterConfig:
     follows_members: bool = False
     first_members: tuple[str, ...] = ()
     login_path: str = ""
+    last_username: str = field(default="", compare=False)
     saved_id: str = ""
     metrics_port: int = 0
     jump_hosts: tuple[Address, ...] = ()

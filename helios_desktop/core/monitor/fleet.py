@@ -94,7 +94,8 @@ class Fleet:
     async def open(self, config: ClusterConfig) -> OpenCluster:
         """Watch a cluster, and return it as soon as there is a monitor or a message.
 
-        If it is already open, it is returned as it is. With other settings, such as a new password, it reconnects.
+        If it is already open, it is returned as it is. With other settings, such as a new password, it reconnects,
+        and keeps its subscriptions.
         """
         is_retry = config.credentials.is_typed and self.refused.allow(config.credentials)
         opened = next(
@@ -105,7 +106,7 @@ class Fleet:
             self._start_watching(opened)
         elif is_retry or not (self._is_running(opened) and _has_same_settings(opened.config, config)):
             self._cancel(opened)
-            opened.config = config
+            opened.config = replace(config, topics=opened.config.topics)
             opened.is_ready.clear()
             self._start_watching(opened)
         await opened.is_ready.wait()
@@ -172,7 +173,12 @@ class Fleet:
         if previous:
             await asyncio.wait(previous)
 
+        def keep_topics() -> None:
+            opened.config = replace(opened.config, topics=opened.shown_config.topics)
+            self._notify()
+
         def on_monitor(monitor: Monitor) -> None:
+            monitor.listen_to_topics(keep_topics)
             opened.monitor, opened.message = monitor, ""
             opened.is_ready.set()
             self._notify()
@@ -236,5 +242,5 @@ def is_same_cluster(config: ClusterConfig, other: ClusterConfig) -> bool:
 
 
 def _has_same_settings(config: ClusterConfig, other: ClusterConfig) -> bool:
-    # The login path may have been learnt since.
-    return replace(config, login_path="") == replace(other, login_path="")
+    # The login path may have been learnt since, and the subscriptions changed.
+    return replace(config, login_path=other.login_path, topics=other.topics) == other

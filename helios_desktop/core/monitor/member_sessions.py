@@ -24,7 +24,6 @@ from helios_desktop.core.model.observation import (
 )
 from helios_desktop.core.model.report import safe_name
 from helios_desktop.core.model.timestamps import NS
-from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.monitor.allowance import (
     MAX_FOUND_SESSIONS,
     NEW_SESSIONS_PER_MINUTE,
@@ -53,7 +52,6 @@ class SessionOwner(Protocol):
     """What sessions need to know about their `Monitor`."""
 
     config: ClusterConfig
-    topics: frozenset[Topic]
     pace: Pace
 
     @property
@@ -226,7 +224,7 @@ class MemberSessions:
             phase_ns=self._phase_ns,
             pace=self._owner.pace,
             node=node,
-            topics=self._owner.topics,
+            topics=self._owner.config.topics,
             epoch=0 if before is None else before.connection.epoch,
             refused=self._refused,
             on_members=self._watch_members,

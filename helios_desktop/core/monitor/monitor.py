@@ -16,6 +16,7 @@ gateway's checkpoint, and folds these observations as if it had made them itself
 """
 
 import asyncio
+import dataclasses
 import logging
 import random
 from collections.abc import Awaitable, Callable, Iterator, Sequence
@@ -100,8 +101,7 @@ class Monitor:
 
     All methods must be called on the event loop of `run`.
 
-    config: how to connect. A gateway that relays can add the name and the label of its cluster
-    topics: the current subscription
+    config: how to connect, with the current topics. A gateway that relays can add the name and label of its cluster
     pace:   how often its sessions poll
     """
 
@@ -127,7 +127,6 @@ class Monitor:
         folder:        that of the journals, to remember the members that are found; None to remember nothing
         """
         self.config = config
-        self.topics = config.topics
         self.pace = Pace(config.slowdown, rng.random())
         self._steady_ns = now_ns
         self._wall_ns = wall_ns or now_ns
@@ -168,6 +167,7 @@ class Monitor:
         # A tuple that is replaced, because a listener may be removed while all are called.
         self._listeners: tuple[Listener, ...] = ()
         self._jump_listeners: list[Callable[[], None]] = []
+        self._topic_listeners: list[Callable[[], None]] = []
         self._continued: set[str] = set()
         """The observers of the past whose session is still connecting. It takes over unnoticed, unless it fails."""
 
@@ -285,11 +285,22 @@ class Monitor:
         """Whether another process observes the cluster and passes on everything, so that `subscribe` has no effect."""
         return self._is_relayed
 
+    @property
+    def topics(self) -> frozenset[Topic]:
+        """The current subscription."""
+        return self.config.topics
+
+    def listen_to_topics(self, listener: Callable[[], None]) -> None:
+        """Call `listener` after each `subscribe`."""
+        self._topic_listeners.append(listener)
+
     def subscribe(self, topics: frozenset[Topic]) -> None:
         """Subscribe to exactly these topics at every gateway, now and after each reconnect."""
-        self.topics = topics
+        self.config = dataclasses.replace(self.config, topics=topics)
         for session in self._sessions.gateways.values():
             session.subscribe(topics)
+        for listener in self._topic_listeners:
+            listener()
 
     def reconnect_now(self) -> None:
         """Connect now: skip a backoff, and retry what was rejected."""

@@ -1,12 +1,15 @@
 """The application without its window: the saved clusters with their secrets, the open clusters, and recordings."""
 
 from collections.abc import AsyncIterator, Callable
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 
+from msgspec import structs
+
 from helios_desktop.core.config.cluster_config import ClusterConfig, DemoAccess
-from helios_desktop.core.config.saved_clusters import SavedClusters
+from helios_desktop.core.config.saved_clusters import SavedClusterError, SavedClusters
 from helios_desktop.core.config.secrets import Secrets
 from helios_desktop.core.journal.retention import RetentionLimits
 from helios_desktop.core.monitor.fleet import Fleet, OnMessage, OnMonitor
@@ -61,11 +64,18 @@ class Program:
     async def _watch(self, config: ClusterConfig, show: OnMonitor, say: OnMessage) -> None:
         def show_monitor(monitor: Monitor) -> None:
             remember_login_path(monitor, self.saved_clusters)
+            monitor.listen_to_topics(partial(self._save_topics, monitor))
             show(monitor)
 
         await watch(
             self.asking(config), self.journals, self.now_ns, show_monitor, say, self._limits, self.fleet.refused
         )
+
+    def _save_topics(self, monitor: Monitor) -> None:
+        """Save the subscriptions of a saved cluster. If that fails, they last until it is closed."""
+        with suppress(SavedClusterError):
+            if (saved := self.saved_clusters.by_id(monitor.config.saved_id)) is not None:
+                self.saved_clusters.save(structs.replace(saved, topics=monitor.topics))
 
     @asynccontextmanager
     async def _serve_demo(self) -> AsyncIterator[tuple[ClusterConfig, DemoAccess]]:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import dataclasses
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -11,9 +12,10 @@ import msgspec
 from msgspec import Struct
 from msgspec.structs import replace
 
-from helios_desktop.core.config.cluster_config import ClusterConfig, load_credentials
+from helios_desktop.core.config.cluster_config import load_credentials
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError
 from helios_desktop.core.monitor.fleet import OpenCluster
+from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.system.atomic_file import write_atomically
 from helios_desktop.core.system.tasks import report_error
 from helios_desktop.core.system.threads import in_thread
@@ -31,7 +33,7 @@ FIRST_CLUSTER_S: Final = 1.0
 class LastCluster(Struct, frozen=True, omit_defaults=True):
     """A cluster of the last session.
 
-    saved_cluster: how to connect; if it has an id, only that is used. None for the demo cluster
+    saved_cluster: how to connect; if it has an id, the saved one is used. None for the demo cluster
     is_shown:      whether the window showed it last
     """
 
@@ -71,12 +73,12 @@ class SessionFile:
 class SessionRestore:
     """Restores and saves the session while `run` runs.
 
-    waiting: clusters that need the user to sign in, because their secret is not saved or their settings are invalid
-    shown:   the cluster that the window showed last; set by `WindowHost`
+    A cluster whose secret is not saved is opened without one, so it asks for a login like any other.
+
+    shown: the cluster that the window showed last; set by `WindowHost`
     """
 
     def __init__(self, program: Program, file: SessionFile) -> None:
-        self.waiting: tuple[SavedCluster, ...] = ()
         self.shown: OpenCluster | None = None
         self._program = program
         self._file = file
@@ -86,7 +88,7 @@ class SessionRestore:
 
     async def run(self, show_error: Callable[[str], None], *, restores: bool) -> None:
         """Restore the last session if `restores`, and save this one until cancelled."""
-        stop = self._program.fleet.listen(self._on_fleet_changed)
+        stop = self._program.fleet.listen(self._changed.set)
         try:
             async with asyncio.TaskGroup() as group:
                 if restores:
@@ -97,11 +99,6 @@ class SessionRestore:
             self._attempts = 0
             self._file.write(self._session())
 
-    def discard(self, saved_cluster: SavedCluster) -> None:
-        """Remove a cluster from `waiting`."""
-        self.waiting = tuple(other for other in self.waiting if other != saved_cluster)
-        self._changed.set()
-
     async def _restore(self, show_error: Callable[[str], None]) -> None:
         last = self._file.read()
         if not last.clusters:
@@ -110,55 +107,54 @@ class SessionRestore:
             # One of these clusters may have caused the crashes.
             show_error("Session not restored: the last two starts failed. Choose what to open.")
             return
-        self._remaining, self._attempts = last.clusters, last.attempts + 1
+        # A new demo would say "Healthy" in front of a cluster that may not be monitored.
+        self._remaining = tuple(cluster for cluster in last.clusters if cluster.saved_cluster) or last.clusters
+        self._attempts = last.attempts + 1
         self._file.write(self._session())
+        first, *others = sorted(self._remaining, key=lambda cluster: not cluster.is_shown)
         async with asyncio.TaskGroup() as group:
-            for cluster in sorted(last.clusters, key=lambda cluster: not cluster.is_shown):
-                opening = group.create_task(self._open(cluster, show_error))
-                if cluster.is_shown:
-                    await asyncio.wait({opening}, timeout=FIRST_CLUSTER_S)
+            opening = [group.create_task(self._open(first))]
+            await asyncio.wait(opening, timeout=FIRST_CLUSTER_S)
+            opening += [group.create_task(self._open(cluster)) for cluster in others]
             group.create_task(self._reset_attempts())
+            # At the end, because the window withdraws a message when it shows another cluster.
+            if problems := " ".join(filter(None, await asyncio.gather(*opening))):
+                show_error(problems)
 
-    async def _open(self, cluster: LastCluster, say: Callable[[str], None]) -> None:
+    async def _open(self, cluster: LastCluster) -> str:
+        """Return why the cluster cannot be opened, or ""."""
+        saved, problem = cluster.saved_cluster, ""
         try:
-            if cluster.saved_cluster is None:
+            if saved is None:
                 await self._program.fleet.open_demo()
             else:
-                await self._open_saved(cluster.saved_cluster)
+                problem = await self._open_saved(saved)
         except OSError as error:
-            say(why_no_demo(error))
+            problem = why_no_demo(error)
         except Exception as error:  # noqa: BLE001 - an error in one cluster must not prevent the others from opening
             report_error(error, "restoring a cluster of the last session")
         # If this was cancelled, the cluster remains in the list, and the next start opens it.
         self._remaining = tuple(other for other in self._remaining if other is not cluster)
         self._changed.set()
+        return problem
 
-    async def _open_saved(self, saved_cluster: SavedCluster) -> None:
+    async def _open_saved(self, last: SavedCluster) -> str:
         try:
-            saved = self._program.saved_clusters.by_id(saved_cluster.id) if saved_cluster.id else saved_cluster
-            if saved is None:
-                return  # the user has deleted it
-            credentials = await load_credentials(saved, self._program.secrets)
-            config = None if credentials is None else make_config(saved, credentials)
-        except (SavedClusterError, TargetError):
-            config = None
-        if config is None:
-            self.waiting = (*self.waiting, saved_cluster)
-        else:
-            await self._program.fleet.open(config)
+            saved = self._program.saved_clusters.by_id(last.id) if last.id else last
+        except SavedClusterError:
+            saved = last  # a mistake in that file is no reason to stop monitoring
+        if saved is None:
+            return ""  # the user has deleted it
+        try:
+            config = make_config(saved, await load_credentials(saved, self._program.secrets) or Credentials())
+        except TargetError as error:
+            return f"{saved.name or ', '.join(saved.addresses)} is not monitored. {error}"
+        await self._program.fleet.open(dataclasses.replace(config, last_username=saved.username))
+        return ""
 
     async def _reset_attempts(self) -> None:
         await asyncio.sleep(SUCCESS_AFTER_S)
         self._attempts = 0
-        self._changed.set()
-
-    def _on_fleet_changed(self) -> None:
-        configs = [opened.config for opened in self._program.fleet.opened]
-        self.waiting = tuple(
-            saved_cluster
-            for saved_cluster in self.waiting
-            if not any(_is_same_cluster(saved_cluster, config) for config in configs)
-        )
         self._changed.set()
 
     async def _save_changes(self) -> NoReturn:
@@ -175,8 +171,7 @@ class SessionRestore:
         opened = [
             LastCluster(_saved_cluster_of(cluster), cluster is self.shown) for cluster in self._program.fleet.opened
         ]
-        waiting = (LastCluster(saved_cluster) for saved_cluster in self.waiting)
-        return LastSession((*opened, *self._remaining, *waiting), self._attempts)
+        return LastSession((*opened, *self._remaining), self._attempts)
 
 
 def _saved_cluster_of(opened: OpenCluster) -> SavedCluster | None:
@@ -185,9 +180,3 @@ def _saved_cluster_of(opened: OpenCluster) -> SavedCluster | None:
         return None
     config = opened.config
     return replace(unsaved_cluster(config), id=config.saved_id, name=config.name if config.saved_id else "")
-
-
-def _is_same_cluster(saved_cluster: SavedCluster, config: ClusterConfig) -> bool:
-    if saved_cluster.id and saved_cluster.id == config.saved_id:
-        return True
-    return set(saved_cluster.addresses) == {str(address) for address in config.addresses}

@@ -45,6 +45,7 @@ class WindowHost:
         self._session = session
         self.settings = settings
         self._last_sentence = ""
+        self._last_monitor: Monitor | None = None
         self._tasks = Tasks()
         self.window = MainWindow(self, app, layout, theme)
         self._navigator = self.window.view.navigator
@@ -81,11 +82,6 @@ class WindowHost:
         """All open clusters."""
         return self._program.fleet.opened
 
-    @property
-    def waiting(self) -> tuple[SavedCluster, ...]:
-        """The clusters of the last session that need the user to sign in."""
-        return self._session.waiting
-
     async def start_demo(self) -> str | None:
         """Open the demo cluster and show it. Return an error message, or None."""
         try:
@@ -110,10 +106,7 @@ class WindowHost:
                 if config.past is not None and is_same_cluster(opened.config, config):
                     await fleet.close(opened)
             self.window.panels.charts.range.show_everything()
-        opened = await fleet.open(config)
-        self._navigator.show(opened)
-        if config.credentials.is_anonymous and opened.monitor is not None:
-            self._ask_if_login_is_required(opened.monitor)
+        self._navigator.show(await fleet.open(config))
         return None
 
     def _ask_if_login_is_required(self, monitor: Monitor) -> None:
@@ -159,10 +152,6 @@ class WindowHost:
         await self._program.fleet.close(cluster)
         self.window.panels.banner.confirm(f"{cluster.shown_config.name} was closed, and is no longer monitored.")
 
-    def discard(self, saved_cluster: SavedCluster) -> None:
-        """Remove a cluster from `waiting`."""
-        self._session.discard(saved_cluster)
-
     def _follow_navigator(self) -> None:
         """Tell the session which cluster is live, and show a new message of it once, so that it can be dismissed."""
         live = live_of(self._navigator.shown)
@@ -171,6 +160,10 @@ class WindowHost:
         if sentence and sentence != self._last_sentence:
             self.window.say(sentence)
         self._last_sentence = sentence
+        monitor = None if live is None else live.monitor
+        if monitor is not None and monitor is not self._last_monitor and monitor.config.credentials.is_anonymous:
+            self._ask_if_login_is_required(monitor)
+        self._last_monitor = monitor
 
     def _on_fleet_changed(self) -> None:
         self._navigator.follow_clusters(self.opened)

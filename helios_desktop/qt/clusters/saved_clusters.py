@@ -122,18 +122,16 @@ class SavedClusterRow(RowButton):
     """A saved cluster.
 
     is_first: it looks selected while no other row has the focus, since Enter connects to it
-    needs_login: it was open in the last session, and its password is not saved
     """
 
     remove_requested = Signal()
     """The user pressed Delete."""
 
-    def __init__(self, view: ViewContext, saved_cluster: SavedCluster, *, is_first: bool, needs_login: bool) -> None:
+    def __init__(self, view: ViewContext, saved_cluster: SavedCluster, *, is_first: bool) -> None:
         super().__init__()
         self._view = view
         self.saved_cluster = saved_cluster
         self._is_first = is_first
-        self.needs_login = needs_login
         self.setContextMenuPolicy(Qt.ContextMenuPolicy.CustomContextMenu)
         self.manage = FlatButton("Manage", opens=True)
         """Opens the same menu as a right click."""
@@ -145,11 +143,9 @@ class SavedClusterRow(RowButton):
         self._place = place
         self._symbol = ""
         self._state = self._opened = ("", "")
-        if needs_login:
-            self._symbol, self._state = "question", ("Open in the last session", "Password not saved")
         self._mark, self._name, self._badge = Symbol(), Text(SEMIBOLD), Badge()
         self._texts = address, state, age, last, length = Text(), Text(), Text(), Text(), Text()
-        self._button = FlatButton("Sign in" if needs_login else "Connect")
+        self._button = FlatButton("Connect")
         self._button.setFixedWidth(scaled(82))  # so that the columns of all rows are in line
         self._button.clicked.connect(self.click)
         row = hbox(margins=(OUTDENT, 10, OUTDENT, 10))
@@ -175,8 +171,7 @@ class SavedClusterRow(RowButton):
             length = age_text(history.seen_ns - history.first_ns)
             opened = f"Opened {day_text(history.opened_ns, now_ns, self._view.times)}"
             self._opened = opened, f"{length} of history, {size_text(history.size_bytes)}"
-        if not self.needs_login:
-            self._symbol, self._state = symbol, state
+        self._symbol, self._state = symbol, state
         self._update()
 
     def _update(self) -> None:

@@ -10,6 +10,7 @@ from PySide6.QtWidgets import QHBoxLayout, QPushButton, QScrollArea, QStackedLay
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
 from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusterError, SavedClusters
+from helios_desktop.core.model.topics import ALL_TOPICS
 from helios_desktop.core.monitor.cluster_check import REFUSED_LOGINS, ClusterCheck
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.check_runner import ConnectionTest, RunCheck
@@ -198,7 +199,8 @@ class ConnectDialog(ModalDialog):
             saved_id = self._new_id(name)
         if known is not None and known.id == saved_id:
             return self.form.read(known)
-        return self.form.read(SavedCluster(id=saved_id, name=name, addresses=("",)))
+        topics = ALL_TOPICS if known is None else known.topics
+        return self.form.read(SavedCluster(id=saved_id, name=name, addresses=("",), topics=topics))
 
     def _new_id(self, name: str) -> str:
         try:

@@ -88,7 +88,7 @@ def unsaved_cluster(config: ClusterConfig) -> SavedCluster:
         id="",
         name="",
         addresses=tuple(str(address) for address in config.addresses),
-        username=config.credentials.username,
+        username=config.credentials.username or config.last_username,
         environment=config.environment,
         colour=config.colour,
         ca_file=config.tls.ca_file,

@@ -2,6 +2,7 @@
 
 import html
 import textwrap
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
@@ -15,8 +16,9 @@ from helios_desktop.core.journal.paths import RECORDING_SUFFIX
 from helios_desktop.core.journal.schema import is_supported
 from helios_desktop.core.model.formatting import TimeStyle, date_time_text, plain_numbers
 from helios_desktop.core.model.health import Health
-from helios_desktop.core.model.observation import Cause, Phase
+from helios_desktop.core.model.observation import RECEIVING, Cause, Phase
 from helios_desktop.core.model.sentences import names_text
+from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
@@ -62,16 +64,18 @@ class Banner(QFrame):
         self._set_aside: Path | None = None
         self._only_gateway = ""
         self._dismissed: set[str] = set()
+        self._signed_out: list[OpenCluster] = []
         self._symbol = QLabel()
         self.label = QLabel()
         self.reconnect = FlatButton("Reconnect now")
         self.sign_in = FlatButton("Sign in")
+        self.go_to = FlatButton("Show")
         self.addresses = QLineEdit()
         self.add = FlatButton("Add")
         self.copy = FlatButton("Copy details")
         self.open_file = FlatButton("Open")
         self.dismiss = FlatButton("Dismiss")
-        self._buttons = (self.reconnect, self.sign_in, self.add, self.copy, self.open_file, self.dismiss)
+        self._buttons = (self.reconnect, self.sign_in, self.go_to, self.add, self.copy, self.open_file, self.dismiss)
         self._build()
         view.source_changed.connect(self._on_source_changed)
         view.navigator.changed.connect(self.refresh)
@@ -92,6 +96,15 @@ class Banner(QFrame):
         """Hide a sentence of `say` that is no longer true, unless another has replaced it."""
         if self._notice == sentence:
             self.say("")
+
+    def show_other_clusters(self, clusters: Iterable[OpenCluster]) -> None:
+        """Name the open clusters that are not shown, and are not monitored until the user signs in."""
+        signed_out = [
+            other for other in clusters if other is not self._view.navigator.cluster and _is_signed_out(other)
+        ]
+        if signed_out != self._signed_out:
+            self._signed_out = signed_out
+            self.refresh()
 
     def reset_problems(self) -> None:
         """Forget earlier connection problems, for example after a jump in a replay."""
@@ -151,6 +164,9 @@ class Banner(QFrame):
             self._show(Health.CRITICAL, what, f"Monitoring continues. {step}")
         elif problem is not None:
             self._show_problem(problem)
+        elif self._signed_out:
+            names = names_text([other.shown_config.name for other in self._signed_out])
+            self._show(Health.DEGRADED, f"Not monitored until you sign in: {names}.", "", self.go_to)
         elif not self._ask_for_gateways():
             self.hide()
 
@@ -221,10 +237,10 @@ class Banner(QFrame):
             self.label.setText(text)
             self._symbol.setPixmap(line_icon(symbol or LEVEL_SYMBOLS[level], theme.level_colour(level)).pixmap(ICON_PX))
             self.setAccessibleName(f"{cause} {step}".strip())
-        for button in (self.reconnect, self.sign_in, self.add, self.open_file, self.dismiss):
+        for button in (self.reconnect, self.sign_in, self.go_to, self.add, self.open_file, self.dismiss):
             button.setVisible(button in offered)
         self.addresses.setVisible(self.add in offered)
-        self.copy.setHidden(self.add in offered or level is Health.HEALTHY)
+        self.copy.setHidden(self.add in offered or self.go_to in offered or level is Health.HEALTHY)
         for button in self._buttons:
             button.set_colours(theme.text, theme.text_tertiary, theme.accent, theme.dialog_button)
         self.show()
@@ -248,6 +264,7 @@ class Banner(QFrame):
         self.label.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Preferred)
         self.reconnect.clicked.connect(self.reconnect_requested)
         self.sign_in.clicked.connect(self.sign_in_requested)
+        self.go_to.clicked.connect(lambda: self._view.navigator.show(self._signed_out[0]))
         for entered in (self.addresses.returnPressed, self.add.clicked):
             entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))
         self.addresses.setAccessibleName("Addresses of the other gateways")
@@ -266,6 +283,13 @@ class Banner(QFrame):
             button.set_font_size(13, QFont.Weight.Medium)
             row.addWidget(button)
         self.hide()
+
+
+def _is_signed_out(cluster: OpenCluster) -> bool:
+    observers = () if cluster.monitor is None else active_observers(cluster.monitor.state)
+    return any(map(needs_sign_in, observers)) and not any(
+        observer.connection.phase in RECEIVING for observer in observers if not needs_sign_in(observer)
+    )
 
 
 def _details(problem: ConnectionProblem, now_ns: int) -> str:

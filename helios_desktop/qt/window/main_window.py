@@ -388,6 +388,7 @@ class MainWindow(QMainWindow):
         self.pacer.add(self.start_page, self._start_controller.refresh)
         self.pacer.add(self.all_clusters, self.all_clusters.refresh)
         self.pacer.add(self, self._show_title)
+        self.pacer.add(self.panels, lambda: self.panels.banner.show_other_clusters(self._host.opened))
 
     def _all_actions(self) -> tuple[Action, ...]:
         """Return the actions of all parts."""

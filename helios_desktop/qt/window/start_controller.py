@@ -29,7 +29,7 @@ class StartController:
     """Owns `page`. Call `close` when the window is closed.
 
     say:           shows an error
-    list_saved_clusters: called after the saved clusters, or those that wait for the user, have changed
+    list_saved_clusters: called after the saved clusters have changed
     """
 
     def __init__(
@@ -47,7 +47,6 @@ class StartController:
         self._tasks = tasks
         self._say = say
         self._list_saved_clusters = list_saved_clusters
-        self._waiting = host.waiting
         self._trash = Trash(host.saved_clusters, host.secrets)
         self._example: tempfile.TemporaryDirectory[str] | None = None
         self._view = view
@@ -70,7 +69,6 @@ class StartController:
         page.duplicate_requested.connect(lambda saved_cluster: self._change(partial(self._duplicate, saved_cluster)))
         page.remove_requested.connect(lambda saved_cluster: self._change(partial(self._trash.remove, saved_cluster)))
         page.undo.clicked.connect(lambda: self._change(self._trash.undo))
-        page.discard_requested.connect(self._discard)
         page.recording_requested.connect(history_controller.open)
         page.file_requested.connect(history_controller.open)
         page.example_requested.connect(self._show_example)
@@ -83,16 +81,13 @@ class StartController:
 
     def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str) -> None:
         """List the saved clusters, or why they cannot be read."""
-        self._waiting = self._host.waiting
-        self.page.show_saved_clusters(saved_clusters, problem, self._waiting)
+        self.page.show_saved_clusters(saved_clusters, problem)
 
     def refresh(self) -> None:
-        """Update the list if other clusters wait for the user to sign in, and say what the page waits for."""
+        """Say what the page waits for."""
         self.page.show_demo_starting(
             "simulating", is_true=any(cluster.is_running_past for cluster in self._host.opened)
         )
-        if self._host.waiting != self._waiting:
-            self._list_saved_clusters()
 
     def _list_source(self) -> None:
         shown, monitor = self._view.navigator.shown, self._view.monitor
@@ -132,10 +127,6 @@ class StartController:
         while (name := f"{saved_cluster.name} ({number})").casefold() in names:
             number += 1
         saved_clusters.save(replace(saved_cluster, id=saved_clusters.new_id(name), name=name))
-
-    def _discard(self, saved_cluster: SavedCluster) -> None:
-        self._host.discard(saved_cluster)
-        self._list_saved_clusters()
 
     def _show_example(self) -> None:
         self._tasks.start(self._open_example())

@@ -59,8 +59,6 @@ class StartPage(QWidget):
     """The user wants a copy of this `SavedCluster`."""
     remove_requested = Signal(object)
     """The user wants to remove this `SavedCluster`."""
-    discard_requested = Signal(object)
-    """The user does not want to restore this `SavedCluster` of the last session."""
     file_requested = Signal(object)
     """The user wants to open the recording at this path."""
 
@@ -142,26 +140,17 @@ class StartPage(QWidget):
         for button in (*self._choices, self.connect_all, self.example, *self.saved_clusters, *self.recordings):
             button.setEnabled(not is_busy)
 
-    def show_saved_clusters(
-        self, saved_clusters: tuple[SavedCluster, ...], problem: str = "", waiting: tuple[SavedCluster, ...] = ()
-    ) -> None:
-        """List the saved clusters, and those that are `waiting` for the user to sign in, saved or not.
-
-        `problem` says why the saved ones cannot be read.
-        """
-        if (saved_clusters, problem, waiting) == self._listed:
+    def show_saved_clusters(self, saved_clusters: tuple[SavedCluster, ...], problem: str = "") -> None:
+        """List the saved clusters. `problem` says why they cannot be read."""
+        if (saved_clusters, problem) == self._listed:
             return  # so that the focused row keeps the focus
-        self._listed = saved_clusters, problem, waiting
+        self._listed = saved_clusters, problem
         had_focus = any(row.hasFocus() for row in self.saved_clusters)
-        awaited = {saved_cluster.id for saved_cluster in waiting}
-        rows = (*saved_clusters, *(cluster for cluster in waiting if not cluster.id))
         for row in self.saved_clusters:
             row.deleteLater()
         self.saved_clusters = []
-        for number, saved_cluster in enumerate(rows):
-            row = SavedClusterRow(
-                self._view, saved_cluster, is_first=not number, needs_login=saved_cluster.id in awaited
-            )
+        for number, saved_cluster in enumerate(saved_clusters):
+            row = SavedClusterRow(self._view, saved_cluster, is_first=not number)
             row.clicked.connect(partial(self._choose, saved_cluster))
             row.customContextMenuRequested.connect(partial(self._open_menu, row))
             row.remove_requested.connect(partial(self.remove_requested.emit, saved_cluster))
@@ -203,8 +192,6 @@ class StartPage(QWidget):
 
     async def _read_histories(self) -> None:
         for row in tuple(self.saved_clusters):
-            if not row.saved_cluster.id:
-                continue
             history = await in_thread(partial(read_history, self._journal_of(row.saved_cluster)))
             if row in self.saved_clusters:
                 row.show_history(history, time.time_ns())
@@ -250,12 +237,9 @@ class StartPage(QWidget):
         menu = QMenu(self)
         menu.aboutToHide.connect(menu.deleteLater)
         menu.addAction("Connect", row.click)
-        if row.saved_cluster.id:
-            menu.addAction("Edit…", partial(self.edit_requested.emit, row.saved_cluster))
-            menu.addAction("Duplicate", partial(self.duplicate_requested.emit, row.saved_cluster))
-            menu.addAction("Remove", partial(self.remove_requested.emit, row.saved_cluster))
-        if row.needs_login:
-            menu.addAction("Do not restore this cluster", partial(self.discard_requested.emit, row.saved_cluster))
+        menu.addAction("Edit…", partial(self.edit_requested.emit, row.saved_cluster))
+        menu.addAction("Duplicate", partial(self.duplicate_requested.emit, row.saved_cluster))
+        menu.addAction("Remove", partial(self.remove_requested.emit, row.saved_cluster))
         return menu
 
     def _open_file(self, path: Path, _is_checked: bool = False) -> None:

@@ -232,7 +232,8 @@ class SubscriptionsButton(FlatButton):
         self.setVisible(self.monitor is not None)
         is_wide = self.window().width() >= scaled(_WORDS_FROM_PX)
         self.set_end_symbol("chevron_down" if is_wide else "")
-        self.show_parts(*(("Subscriptions", "", count) if is_wide else ("", "switch")))
+        narrow = ("" if self.topics == ALL_TOPICS else count, "switch")
+        self.show_parts(*(("Subscriptions", "", count) if is_wide else narrow))
         self.setAccessibleName(f"Subscriptions, {count}")
 
     def open(self) -> None:

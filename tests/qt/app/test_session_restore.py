@@ -83,35 +83,36 @@ async def test_the_session_is_restored_with_the_shown_cluster_first(home: Home) 
     assert "drowssap" not in home.file.path.read_text("utf-8")
     assert "kept" not in home.file.path.read_text("utf-8")
 
-    async with home.run() as (program, session):
-        await until(lambda: len(names(program)) == 2 and bool(session.waiting))
-        assert names(program) == ["prod-eu", "Simulated cluster"]
-        assert [one.addresses for one in session.waiting] == [("http://127.0.0.1:11",)]
-        # Signing in removes it, whatever the name of the cluster.
-        await program.fleet.open(BARE)
-        assert session.waiting == ()
-    assert len(home.file.read().clusters) == 3
+    async with home.run() as (program, _session):
+        await until(lambda: len(names(program)) == 2)
+        assert names(program) == ["prod-eu", "127.0.0.1:11"]
+        assert program.fleet.opened[1].config.credentials.is_anonymous, "an empty password could lock the account"
+    assert [one.saved_cluster and one.saved_cluster.username for one in home.file.read().clusters] == ["ops", "ops"]
     assert home.messages == []
 
 
 async def test_an_unsaved_cluster_that_needs_no_login_is_restored_without_asking(home: Home) -> None:
     async with home.run() as (program, _session):
         await program.fleet.open(ClusterConfig("127.0.0.1:9", (parse_address("etcd://127.0.0.1:9"),), Credentials()))
-    async with home.run() as (program, session):
-        await until(lambda: bool(names(program) or session.waiting))
+    async with home.run() as (program, _session):
+        await until(lambda: bool(names(program)))
         assert names(program) == ["127.0.0.1:9"]
 
 
-async def test_a_cluster_without_a_saved_password_waits_for_the_user(home: Home) -> None:
-    home.file.write(LastSession((LastCluster(PROD, is_shown=True), LastCluster(STAGE))))
-    for _start in range(2):
-        async with home.run() as (program, session):
-            await until(lambda: len(session.waiting) == 2)
-            assert program.fleet.opened == ()
-    async with home.run() as (_program, session):
-        await until(lambda: len(session.waiting) == 2)
-        session.discard(PROD)
-    assert home.file.read().clusters == (LastCluster(STAGE),)
+async def test_a_cluster_that_cannot_be_opened_is_named_and_no_demo_takes_its_place(home: Home) -> None:
+    broken = SavedCluster(id="", name="", addresses=("https://127.0.0.1:9",), ca_file=str(home.folder / "gone.pem"))
+    home.file.write(LastSession((LastCluster(is_shown=True), LastCluster(broken))))
+    async with home.run() as (program, _session):
+        await until(lambda: bool(home.messages))
+        assert program.fleet.opened == ()
+    assert home.messages[0].startswith("https://127.0.0.1:9 is not monitored.")
+
+
+async def test_a_mistake_in_the_saved_clusters_does_not_end_monitoring(home: Home) -> None:
+    home.file.write(LastSession((LastCluster(PROD),)))
+    home.saved_clusters.path.write_text("[profiles")
+    async with home.run() as (program, _session):
+        await until(lambda: names(program) == ["prod-eu"])
 
 
 async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -119,7 +120,7 @@ async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, mo
     asyncio.get_running_loop().set_exception_handler(lambda _loop, about: errors.append(about["message"]))
     for saved_cluster in (PROD, STAGE):
         await home.secrets.set(saved_cluster.id, "password", "kept")
-    home.file.write(LastSession((LastCluster(PROD, is_shown=True), LastCluster(), LastCluster(STAGE))))
+    home.file.write(LastSession((LastCluster(PROD, is_shown=True), LastCluster(STAGE))))
     by_id = SavedClusters.by_id
 
     def find(saved_clusters: SavedClusters, saved_id: str) -> SavedCluster | None:
@@ -129,8 +130,7 @@ async def test_an_error_in_one_cluster_does_not_affect_the_others(home: Home, mo
 
     monkeypatch.setattr(SavedClusters, "by_id", find)
     async with home.run() as (program, _session):
-        await until(lambda: len(names(program)) == 2)
-        assert sorted(names(program)) == ["Simulated cluster", "staging"]
+        await until(lambda: names(program) == ["staging"])
     assert errors == ["restoring a cluster of the last session failed"]
 
 
@@ -159,8 +159,8 @@ async def test_a_start_without_session_restore_opens_nothing(home: Home) -> None
 async def test_deleted_clusters_and_an_invalid_file_are_ignored(home: Home) -> None:
     home.file.write(LastSession((LastCluster(PROD),)))
     home.saved_clusters.remove(PROD.id)
-    async with home.run() as (program, session):
+    async with home.run() as (program, _session):
         await until(lambda: home.file.read().clusters == ())
-        assert (program.fleet.opened, session.waiting) == ((), ())
+        assert program.fleet.opened == ()
     home.file.path.write_text('{"clusters": 7}')
     assert home.file.read() == LastSession()

@@ -146,15 +146,6 @@ async def test_recent_recordings_are_listed_and_open_again(
     await until(lambda: host.recordings == [path])
 
 
-async def test_a_cluster_of_the_last_session_asks_to_sign_in(window: MainWindow, host: FakeHost) -> None:
-    host.waiting = (PROD, SavedCluster(id="", name="", addresses=("http://127.0.0.1:8080",)))
-    save(window, host, PROD)
-    for row in window.start_page.saved_clusters:
-        assert "Password not saved" in row.accessibleName()
-    manage(window, 0, "Do not restore")
-    assert host.asked == [("forget", PROD)]
-
-
 async def test_start_page_lists_what_was_recorded_of_the_last_demo(
     window: MainWindow, host: FakeHost, recorded: Story, until: Until
 ) -> None:

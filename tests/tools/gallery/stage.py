@@ -121,7 +121,6 @@ async def staged(
         host = FakeHost(folder / "config")
         for saved_cluster in PROFILES:
             host.saved_clusters.save(saved_cluster)
-        host.waiting = PROFILES[1:]
         recorder = await open_recorder(folder / "cluster.journal")
         cluster = await state.open_cluster(recorder)
         if cluster is not None:

@@ -1,0 +1,115 @@
+"""The next start shows the user's cluster, asks for its password there, and keeps its subscriptions."""
+
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager, asynccontextmanager
+from pathlib import Path
+
+import pytest
+from PySide6.QtCore import QSettings
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.core.config.saved_clusters import SavedCluster, SavedClusters
+from helios_desktop.core.config.secrets import Secrets
+from helios_desktop.core.config.settings_file import SettingsFile
+from helios_desktop.core.model.topics import ALL_TOPICS, Topic
+from helios_desktop.core.monitor.clock import make_clock
+from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.app.program import Program
+from helios_desktop.qt.app.session_restore import LastCluster, LastSession, SessionFile, SessionRestore
+from helios_desktop.qt.app.window_host import WindowHost
+from helios_desktop.qt.connect.connect_dialog import ConnectDialog
+from helios_desktop.qt.live_settings import LiveSettings
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.demo.demo_cluster import DemoOptions
+from tests.guide_server import PASSWORD, USERNAME, guide_server
+from tests.qt.recordings import Until
+from tests.qt.user import click, fill, press
+
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)]
+Start = Callable[[], AbstractAsyncContextManager[MainWindow]]
+
+
+@pytest.fixture
+def last(tmp_path: Path) -> SessionFile:
+    return SessionFile(tmp_path / "last_open.json")
+
+
+@pytest.fixture
+def start(qapp: QApplication, settings: QSettings, last: SessionFile, tmp_path: Path) -> Start:
+    """Return the way to run the program, which has no keyring."""
+
+    @asynccontextmanager
+    async def run() -> AsyncIterator[MainWindow]:
+        saved, secrets, tasks = SavedClusters(tmp_path), Secrets(lambda: None), Tasks()
+        program = Program(DemoOptions(), make_clock(), saved, secrets, journals=tmp_path / "journals", scratch=tmp_path)
+        session = SessionRestore(program, last)
+        host = WindowHost(qapp, program, session, settings, LiveSettings(SettingsFile(tmp_path)), DARK)
+        host.window.show()
+        tasks.start(session.run(host.window.say, restores=True))
+        try:
+            yield host.window
+        finally:
+            await tasks.close()
+            await host.shut_down()
+            await program.fleet.end()
+
+    return run
+
+
+async def sign_in(window: MainWindow, name: str, until: Until) -> None:
+    await until(lambda: isinstance(QApplication.activeModalWidget(), ConnectDialog))
+    dialog, header = QApplication.activeModalWidget(), window.panels.header
+    assert isinstance(dialog, ConnectDialog)
+    assert (header.cluster.text(), header.sign_in.isVisible()) == (name, True)
+    assert dialog.form.username.text() == USERNAME
+    fill(dialog.form.password, PASSWORD)
+    click(dialog.accept_button)
+    await until(lambda: "node1 is leader" in " ".join(header.headline))
+
+
+@pytest.mark.parametrize("name", ["prod", ""], ids=["saved", "unsaved"])
+async def test_cluster_asks_for_its_password_and_keeps_its_subscriptions(
+    start: Start, last: SessionFile, tmp_path: Path, until: Until, name: str
+) -> None:
+    async with guide_server() as server, guide_server() as other:
+        cluster = SavedCluster(id=name, name=name, addresses=(server.url,), username=USERNAME)
+        if name:
+            SavedClusters(tmp_path).save(cluster)
+        name = name or server.url.removeprefix("http://")
+        last.write(LastSession((LastCluster(is_shown=True), LastCluster(cluster))))
+        async with start() as window:
+            await sign_in(window, name, until)
+            button = window.panels.header.subscriptions
+            click(button)
+            click(button.popover.switches[Topic.LATENCY])
+            press(button.popover, "Esc")
+        async with start() as window:
+            await sign_in(window, name, until)
+            button, banner, before = window.panels.header.subscriptions, window.panels.banner, window.view.live
+            assert button.topics == ALL_TOPICS - {Topic.LATENCY}
+            click(button)
+            click(button.popover.switches[Topic.UPTIME])
+            press(button.popover, "Esc")
+            await until(banner.add.isVisible)
+            fill(banner.addresses, other.url)
+            click(banner.add)
+            await until(lambda: window.view.live is not before and button.monitor is not None and button.isVisible())
+            assert button.topics == ALL_TOPICS - {Topic.LATENCY, Topic.UPTIME}
+            window.resize(window.minimumSize())
+            window.pacer.refresh()
+            assert button.text() == f"{len(Topic) - 2} of {len(Topic)}"
+
+
+async def test_every_cluster_that_needs_a_password_is_named(start: Start, last: SessionFile, until: Until) -> None:
+    async with guide_server() as one, guide_server() as two:
+        first, second = (server.url.removeprefix("http://") for server in (one, two))
+        clusters = (SavedCluster(id="", name="", addresses=(server.url,), username=USERNAME) for server in (one, two))
+        last.write(LastSession(tuple(map(LastCluster, clusters))))
+        async with start() as window:
+            banner = window.panels.banner
+            await sign_in(window, first, until)
+            await until(lambda: banner.text == f"Not monitored until you sign in: {second}.")
+            click(banner.go_to)
+            await sign_in(window, second, until)
+            assert "Not monitored" not in banner.text
