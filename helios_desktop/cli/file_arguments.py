@@ -27,7 +27,6 @@ from helios_desktop.core.system.version import program_version
 LOGS_HELP: Final = "etcd's logs: files, folders, archives, or - for standard input."
 given_logs: Final[ContextVar[Sequence[Path]]] = ContextVar("given_logs", default=())
 """The logs that the recording of this command was made from, if any."""
-files_argument: Final = click.argument("files", metavar="RECORDING | LOG...", nargs=-1, required=True, type=FILE)
 reanalyze_option: Final = click.option(
     "--reanalyze",
     "reanalyzes",
@@ -58,7 +57,7 @@ def recording_argument(callback: Callback) -> Callback:
             return await callback(recording=made, **values)
 
     with_recording.__doc__ = f"{inspect.getdoc(callback) or ''}\n\nInstead of a recording, it also reads {LOGS_HELP}"
-    return files_argument(with_recording)
+    return click.argument("files", metavar="RECORDING | LOG...", nargs=-1, required=True, type=FILE)(with_recording)
 
 
 @asynccontextmanager

@@ -30,7 +30,6 @@ COMMANDS: Final = {
     "incidents": "Print incidents with their causes.",
     "info": "Show what a recording contains.",
     "record": "Record a cluster.",
-    "replay": "Show a recording in the window.",
     "report": "Save an incident report.",
     "tail": "Print events in the terminal.",
     "trim": "Save part of a recording.",

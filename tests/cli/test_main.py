@@ -4,9 +4,10 @@ import errno
 import faulthandler
 import io
 import os
+import sqlite3
 import sys
 from collections.abc import AsyncIterator, Callable, Iterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, closing
 from datetime import UTC
 from importlib import import_module
 from pathlib import Path
@@ -118,7 +119,7 @@ def started(monkeypatch: pytest.MonkeyPatch) -> Callable[[str], desktop.StartOpt
         ("--connect=-odd", OpenRequest(SourceOptions(name="-odd"), demo=WITH_PAST)),
         ("helios://gw:8443", OpenRequest(link="helios://gw:8443", demo=WITH_PAST)),
         ("file:///home/ada/a%20night.helios", OpenRequest(recording=Path("/home/ada/a night.helios"), demo=WITH_PAST)),
-        ("replay x.db", OpenRequest(recording=Path("x.db"), demo=WITH_PAST)),
+        ("./x.db", OpenRequest(recording=Path("x.db"), demo=WITH_PAST)),
     ],
 )
 def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable[[str], desktop.StartOptions]) -> None:
@@ -128,7 +129,7 @@ def test_what_the_window_opens(line: str, wanted: OpenRequest, started: Callable
 def test_screenshot_options(started: Callable[[str], desktop.StartOptions]) -> None:
     start = started("--demo --screenshot a.png --after 3 --size 1600x900 --theme dark")
     assert (start.screenshot, start.theme) == (desktop.Screenshot(Path("a.png"), 3.0, (1600, 900)), "dark")
-    assert started("replay a --screenshot a.png").screenshot == desktop.Screenshot(Path("a.png"), 5.0, (1280, 800))
+    assert started("a.helios --screenshot a.png").screenshot == desktop.Screenshot(Path("a.png"), 5.0, (1280, 800))
     assert started("--demo").screenshot is None
 
 
@@ -139,6 +140,9 @@ def test_source_can_be_a_recording_or_logs(started: Callable[[str], desktop.Star
     assert started("absent.helios").request == OpenRequest(recording=Path("absent.helios"), demo=WITH_PAST)
     for line in ("prod", "night", "./etcd", "-", "prod night"):
         assert started(line).request == OpenRequest(logs=tuple(map(Path, line.split())), demo=WITH_PAST)
+    with closing(sqlite3.connect("tail")) as database:
+        database.execute("CREATE TABLE any (value)")
+    assert started("./tail").request == OpenRequest(recording=Path("tail"), demo=WITH_PAST)
     assert not started("-").request.can_be_forwarded
     for line in ("localhost", "etcd", "--connect prod", "http://prod.helios", "prod:8080", "n" * 5000):
         assert started(line).request == OpenRequest(SourceOptions(name=line.split()[-1]), demo=WITH_PAST)
@@ -244,7 +248,6 @@ def test_password_and_token_are_removed_from_the_environment(passed: Passed, mon
         "record --out x",
         "record a.helios --out x",
         "check a.helios",
-        "replay",
         "info",
         "trim a.helios --out b",
         "trim a.helios --last 3 --since 10:30 --out b",

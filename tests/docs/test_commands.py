@@ -77,7 +77,7 @@ async def test_helios_desktop_commands_in_the_docs_work(
         SavedClusters().save(saved_cluster)
         for arguments in shown("helios-desktop"):
             command = parse(arguments).command.name
-            if command in {"helios-desktop", "replay"}:
+            if command == "helios-desktop":
                 continue
             for seconds in ("1", "8", "64"):  # a busy machine needs longer to connect
                 code = await run(quick(arguments, seconds), {"HELIOS_PASSWORD": gateway.password})

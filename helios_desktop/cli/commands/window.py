@@ -57,27 +57,14 @@ def _print_version(context: click.Context, _option: click.Parameter, is_given: b
         context.exit()
 
 
-window_options: Final = shared.combined(
-    [
-        click.option("--theme", type=click.Choice(["dark", "light"]), help="Colours of the window."),
-        click.option(
-            "--screenshot", metavar="FILE", type=shared.FILE, help="Save a picture of the window (.png) and exit."
-        ),
-        click.option(
-            "--after",
-            "after_s",
-            metavar="S",
-            type=time_options.seconds,
-            help="Seconds until the screenshot (default: 5).",
-        ),
-        click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800)."),
-        reanalyze_option,
-    ]
-)
-
-
 @shared.command("window")
-@window_options
+@click.option("--theme", type=click.Choice(["dark", "light"]), help="Colours of the window.")
+@click.option("--screenshot", metavar="FILE", type=shared.FILE, help="Save a picture of the window (.png) and exit.")
+@click.option(
+    "--after", "after_s", metavar="S", type=time_options.seconds, help="Seconds until the screenshot (default: 5)."
+)
+@click.option("--size", metavar="WxH", type=_size, help="Size of the screenshot (default: 1280x800).")
+@reanalyze_option
 @time_options.since_in_logs
 @click.option("--or-terminal", is_flag=True, hidden=True)  # for `make demo`
 @click.option(
@@ -102,10 +89,10 @@ def command(source: GivenSource, **options: Any) -> int | Coroutine[Any, Any, in
       helios-desktop ssh://admin@cp1              a live etcd, over SSH
       helios-desktop cp1.log cp2.log cp3.log      etcd's logs of an incident
     """  # noqa: D301 - click needs the backspace, which keeps it from wrapping the examples
-    return open_window(source, **options)
+    return _open_window(source, **options)
 
 
-def open_window(
+def _open_window(
     source: GivenSource,
     *,
     theme: str | None,

@@ -178,6 +178,8 @@ class Fleet:
             self._notify()
 
         def on_monitor(monitor: Monitor) -> None:
+            if monitor.topics != opened.config.topics:  # they were changed under the monitor that it replaces
+                monitor.subscribe(opened.config.topics)
             monitor.listen_to_topics(keep_topics)
             opened.monitor, opened.message = monitor, ""
             opened.is_ready.set()

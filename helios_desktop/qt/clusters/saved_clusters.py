@@ -206,7 +206,7 @@ class SavedClusterRow(RowButton):
         """Delete removes the cluster. Enter on `manage` is left to the window, which presses that button."""
         if self.manage.hasFocus():
             event.ignore()
-        elif event.key() == Qt.Key.Key_Delete and self.saved_cluster.id:
+        elif event.key() == Qt.Key.Key_Delete:
             self.remove_requested.emit()
         else:
             super().keyPressEvent(event)

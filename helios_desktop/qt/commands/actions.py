@@ -78,6 +78,7 @@ def needs_history(context: ActionContext) -> str:
 class MenuSection(Enum):
     """A group of actions in a menu. `commands.MENUS` defines their order."""
 
+    CONNECT = auto()
     CLUSTERS = auto()
     SAVED = auto()
     RECORDINGS = auto()

@@ -18,7 +18,7 @@ from helios_desktop.qt.widgets.labels import show_tip
 from helios_desktop.qt.wording.connection_text import gateways_text
 
 MENUS: Final = {
-    "&File": (MenuSection.RECORDINGS, MenuSection.CLOSE, MenuSection.PROGRAM),
+    "&File": (MenuSection.CONNECT, MenuSection.RECORDINGS, MenuSection.CLOSE, MenuSection.PROGRAM),
     "&View": (
         MenuSection.PAUSE,
         MenuSection.GRAPHS,

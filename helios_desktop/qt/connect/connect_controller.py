@@ -76,7 +76,7 @@ class ConnectController:
                 "cluster.connect",
                 "&Connect to a cluster…",
                 self.ask,
-                MenuSection.CLUSTERS,
+                MenuSection.CONNECT,
                 "Ctrl+N",
                 synonyms="add new login url",
             ),

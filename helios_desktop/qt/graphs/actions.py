@@ -131,7 +131,6 @@ class GraphActions:
         )
         for name, title, run, keys, tip in actions:
             yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, needs_data)
-        yield from self._panel.range.create_actions()
 
     # The context menu
 

@@ -1,7 +1,7 @@
 """The time range of the window: the last minutes, or a range that the user selected."""
 
 import math
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
@@ -22,7 +22,6 @@ from helios_desktop.core.model.formatting import (
 )
 from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.recordings.time_arguments import InstantError, parse_instant, resolve
-from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.widgets.dialogs import ModalDialog, add_row, make_form
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_note, show_text
@@ -115,22 +114,6 @@ class VisibleRange(QObject):
             return length_text(self.shown_length_s)
         start, end = (time_text(round(at_s * NS), times) for at_s in self.selected)
         return f"{start} \N{EN DASH} {end}"
-
-    def create_actions(self) -> Iterator[Action]:
-        """Return the actions of the window."""
-        for length_s in LENGTHS_S:
-            title = length_text(length_s) if length_s == EVERYTHING else f"Last {length_text(length_s)}"
-            yield Action(
-                f"range.{length_s}",
-                title,
-                partial(self.follow, length_s),
-                MenuSection.GRAPHS,
-                needs=needs_data,
-                is_on=partial(self._is_following, length_s),
-            )
-
-    def _is_following(self, length_s: int) -> bool:
-        return self.selected is None and self.shown_length_s == length_s
 
 
 def length_text(length_s: int) -> str:

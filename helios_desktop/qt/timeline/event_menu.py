@@ -1,9 +1,8 @@
-"""What can be done with the selected events: filter by them, and copy them as text, JSON, raw message or command."""
+"""What can be done with the selected events: filter by them, and copy them as text, JSON or raw message."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 from datetime import UTC
 from functools import partial
-from pathlib import Path
 
 from msgspec.structs import replace
 from PySide6.QtGui import QGuiApplication
@@ -16,9 +15,7 @@ from helios_desktop.core.model.event import Event
 from helios_desktop.core.model.event_filter import EventFilter
 from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import as_quoted
-from helios_desktop.core.model.timestamps import format_timestamp
-from helios_desktop.core.system.portable import join_command
-from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data, needs_history
+from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.view import ViewContext
@@ -43,14 +40,6 @@ class EventCopier:
                 tip="One JSON object per line, with all details of the event",
                 needs=needs_data,
             ),
-            Action(
-                "timeline.copy_command",
-                "&Copy the selected rows as a command",
-                self.command,
-                MenuSection.EVENTS,
-                tip="The command that prints these events in a terminal",
-                needs=needs_history,
-            ),
         )
 
     def text(self) -> None:
@@ -64,15 +53,6 @@ class EventCopier:
     def raw(self) -> None:
         """Copy the raw messages."""
         self._copy(filter(None, (as_quoted(event.observation, {}).text for event in self._events())))
-
-    def command(self) -> None:
-        """Copy the command that prints the same events in a terminal."""
-        path = None if self._view.source is None else self._view.source.history
-        if path is None:
-            self._say("Cannot copy a command: nothing is recorded for this cluster.")
-            return
-        events = self._events()
-        self._copy([command_line(path, events)] if events else [])
 
     def _events(self) -> list[Event]:
         return [row.event for row in self._rows() if row.event is not None]
@@ -131,18 +111,4 @@ def event_menu(
     menu.addAction("Copy as text\t" + shown_keys("Ctrl+C"), copier.text)
     menu.addAction("Copy as JSON", copier.json)
     menu.addAction("Copy raw message", copier.raw)
-    menu.addAction("Copy as command", copier.command)
     return menu
-
-
-def command_line(path: Path, rows: Sequence[Event]) -> str:
-    """Return `helios-desktop tail` with the times, types and nodes of one or more rows."""
-    since_ns, until_ns = min(row.at_ns for row in rows), max(row.at_ns for row in rows) + 1
-    words = ["helios-desktop", "tail", str(path)]
-    words += ["--since", format_timestamp(since_ns), "--until", format_timestamp(until_ns)]
-    words += ["--type", ",".join(sorted({row.type for row in rows}))]
-    nodes = {row.node for row in rows}
-    # Events without a node cannot be selected by node.
-    if "" not in nodes:
-        words += ["--node", ",".join(sorted(nodes))]
-    return join_command(words)

@@ -1,10 +1,7 @@
-"""Copying selected rows as text, as JSON, and as a command that finds the same events."""
+"""Copying selected rows as text and as JSON."""
 
-import asyncio
-import io
 import json
 from collections.abc import Iterator
-from contextlib import redirect_stdout
 from pathlib import Path
 
 import pytest
@@ -20,12 +17,11 @@ from helios_desktop.core.model.formatting import TimeStyle
 from helios_desktop.core.model.observation import Kind, Observation
 from helios_desktop.core.sources.address_parser import parse_address
 from helios_desktop.core.sources.net.credentials import Credentials
-from helios_desktop.core.system.portable import split_command
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
-from tests.cli.command_line import parse, run
+from tests.qt import user
 from tests.qt.recorded import START_NS, Recorded, Recording
 from tests.qt.scene import show, strict_tasks
 
@@ -48,12 +44,12 @@ def panel(qtbot: QtBot, tmp_path: Path) -> Iterator[TimelinePanel]:
     same = error(8, "again")
     recording.add([same] * 4)
     view = ViewContext(DARK, TimeStyle.UTC)
-    made = TimelinePanel(view, strict_tasks())
+    made = TimelinePanel(view, strict_tasks(), lambda: None)
+    view.source_changed.connect(made.show_source)
     qtbot.addWidget(made)
     made.resize(900, 600)
     made.show()
     show(view, Recorded(ClusterConfig("Demo", (parse_address("gw:80"),), Credentials()), recording.path))
-    made.show_source()
     made.header.choose_tab(Tab.ALL)
     qtbot.waitUntil(lambda: made.incidents.rowCount() == 12)
     yield made
@@ -69,7 +65,7 @@ def click(panel: TimelinePanel, row: int, modifier: Qt.KeyboardModifier = Qt.Key
 def copied(panel: TimelinePanel, title: str) -> list[str]:
     """What the menu puts on the clipboard, line by line."""
     menu = panel.event_menu(panel.incidents.index(1, 0))
-    next(action for action in menu.actions() if action.text().partition("\t")[0] == title).trigger()
+    user.choose_in(menu, title)
     return QGuiApplication.clipboard().text().splitlines()
 
 
@@ -99,19 +95,6 @@ def test_json_has_all_details_of_each_event_including_repeats(panel: TimelinePan
     records = [json.loads(line) for line in copied(panel, "Copy as JSON")]
     assert [record["data"]["error"] for record in records] == [*["again"] * 4, "fault 7"]
     assert [json.loads(line)["type"] for line in copied(panel, "Copy raw message")] == ["error"] * 5
-
-
-def test_copied_command_finds_the_same_events(panel: TimelinePanel, tmp_path: Path) -> None:
-    click(panel, 1)
-    click(panel, 4, CTRL)
-    panel._copier.json()
-    chosen = [json.loads(line) for line in QGuiApplication.clipboard().text().splitlines()]
-    (command,) = copied(panel, "Copy as command")
-    program, *arguments = split_command(command.replace("it''s", "it'\"'\"'s"))  # PowerShell doubles a quote
-    assert (program, *parse(arguments).params["names"]) == ("helios-desktop", str(tmp_path / "it's mine.journal"))
-    with redirect_stdout(io.StringIO()) as out:
-        assert asyncio.run(run([*arguments, "--json"])) == 0
-    assert [json.loads(line) for line in out.getvalue().splitlines()] == chosen[::-1]
 
 
 def test_copy_without_a_selection_shows_a_message(panel: TimelinePanel) -> None:
