@@ -4,6 +4,8 @@ Events are sent to the top-level window, at the place where a control is drawn. 
 for a user, and a control that is hidden, covered or disabled does not get them.
 """
 
+from pathlib import Path
+
 from PySide6.QtCore import QModelIndex, QPoint, Qt
 from PySide6.QtGui import QAction, QKeySequence
 from PySide6.QtTest import QTest
@@ -11,10 +13,13 @@ from PySide6.QtWidgets import (
     QAbstractItemView,
     QApplication,
     QCheckBox,
+    QFileDialog,
+    QLineEdit,
     QMainWindow,
     QMenu,
     QMenuBar,
     QRadioButton,
+    QScrollArea,
     QWidget,
 )
 
@@ -48,6 +53,12 @@ def click(
     """Click a point of a widget, by default its middle."""
     place = _place(widget, at)
     QTest.mouseClick(widget.window().windowHandle(), button, modifier, place)
+
+
+def point(widget: QWidget, at: QPoint | None = None) -> None:
+    """Move the pointer to a point of a widget."""
+    place = _place(widget, at)
+    QTest.mouseMove(widget.window().windowHandle(), place)
 
 
 def double_click(widget: QWidget, at: QPoint | None = None) -> None:
@@ -97,3 +108,27 @@ def fill(field: QWidget, text: str) -> None:
     click(field)
     press(field, "Ctrl+A, Del")
     QTest.keyClicks(field, text)
+
+
+def choose_in(menu: QMenu, *titles: str) -> None:
+    """Open a menu that the test has built, and click through it."""
+    menu.popup(QPoint())
+    choose(menu, *titles)
+
+
+def scroll_and_click(widget: QWidget) -> None:
+    """Scroll until a widget is in view, and click it."""
+    QApplication.sendPostedEvents()
+    for area in widget.window().findChildren(QScrollArea):
+        if area.isAncestorOf(widget):
+            area.ensureWidgetVisible(widget)
+    click(widget)
+
+
+def pick_file(dialog: QFileDialog, path: Path) -> None:
+    """Type a path into a file dialog, and confirm it."""
+    field = dialog.findChild(QLineEdit, "fileNameEdit")
+    assert field is not None
+    field.selectAll()
+    QTest.keyClicks(field, str(path))
+    QTest.keyClick(field, Qt.Key.Key_Return)

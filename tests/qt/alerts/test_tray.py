@@ -3,11 +3,13 @@
 from collections.abc import Iterator
 
 import pytest
+from PySide6.QtCore import QPoint
 from PySide6.QtWidgets import QApplication
 
 from helios_desktop.core.model.health import Health
 from helios_desktop.core.monitor.fleet import OpenCluster
 from helios_desktop.qt.alerts.tray import SIZES_PX, Tray, _line, level_icon
+from tests.qt import user
 from tests.qt.scene import Story
 
 
@@ -45,14 +47,14 @@ def test_tray_menu_offers_each_cluster_and_quit(tray: Tray) -> None:
     tray.cluster_requested.connect(asked.append)
     tray.quit_requested.connect(lambda: asked.append("quit"))
     tray.refresh()
-    tray.menu.aboutToShow.emit()
+    tray.menu.popup(QPoint())
     actions = [action for action in tray.menu.actions() if not action.isSeparator()]
     assert [action.text() for action in actions] == [
         "Show Helios Desktop",
         "● Demo: Healthy",
         "Quit",
     ]
-    actions[1].trigger()
-    actions[2].trigger()
+    user.choose(tray.menu, "● Demo")
+    user.choose_in(tray.menu, "Quit")
     assert isinstance(asked[0], OpenCluster)
     assert asked[1:] == ["quit"]

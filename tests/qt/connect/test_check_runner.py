@@ -18,6 +18,7 @@ from helios_desktop.qt.connect.check_runner import RunCheck
 from helios_desktop.qt.connect.choices import SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_gateway.demo.embedded_gateway import embedded_gateway
+from tests.qt import user
 from tests.qt.connect.checks import add_results
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
@@ -92,7 +93,7 @@ async def test_a_test_shows_a_verdict_and_saves_nothing_and_connect_does_not_rep
 ) -> None:
     assert (bench.test.verdict.title.text(), len(bench.test.summary.steps)) == ("Not tested yet", 0)
     bench.fill()
-    bench.test.button.click()
+    user.scroll_and_click(bench.test.button)
     assert (bench.test.verdict.title.text(), bench.test.button.text()) == ("Testing…", "Cancel test")
     bench.answer(0)
     await bench.end(until)
@@ -120,7 +121,7 @@ async def test_a_wrong_password_keeps_the_dialog_open_and_is_not_sent_twice(benc
     await bench.end(until)
     assert bench.test.verdict.title.text() == "Login failed"
     assert bench.dialog.focusWidget() is bench.form.password
-    bench.test.copy.click()
+    user.scroll_and_click(bench.test.copy)
     assert "Login: failed. Login failed" in QGuiApplication.clipboard().text()
     bench.dialog.accept()
     assert "just refused" in bench.form.rows["password"].note.text()
@@ -151,7 +152,7 @@ async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Benc
     )
     await bench.end(until)
     assert (bench.dialog.accept_button.text(), bench.dialog.focusWidget()) == ("Connect", bench.form.cert_file)
-    bench.test.use_ssh.click()
+    user.scroll_and_click(bench.test.use_ssh)
     assert (bench.form.choice, bench.form.address.text()) == (SSH, "10.0.0.1")
 
 
@@ -162,7 +163,7 @@ async def test_a_certificate_failure_offers_ssh_to_the_same_machines(bench: Benc
         lambda bench: bench.form.password.setText("x"),
         lambda bench: bench.form.ca_file.setText("x"),
         lambda bench: bench.form.choose(SSH),
-        lambda bench: bench.test.button.click(),
+        lambda bench: user.click(bench.test.button),
         lambda bench: bench.dialog.reject(),
     ],
 )
@@ -183,10 +184,10 @@ async def test_a_change_or_cancel_ends_the_test_and_a_late_result_does_not_conne
 
 async def test_a_saved_cluster_is_tested_with_the_secret_that_is_typed(qapp: QApplication, host: FakeHost) -> None:
     bench = Bench(host, known=SavedCluster(id="p1", name="prod", addresses=("localhost:8080",), username="ops"))
-    bench.test.button.click()
+    user.scroll_and_click(bench.test.button)
     assert "enter the password or a token" in bench.form.rows["password"].note.text()
     bench.form.password.setText("s3cret")
-    bench.test.button.click()
+    user.scroll_and_click(bench.test.button)
     assert bench.test.is_running
     await bench.close()
 
@@ -212,7 +213,7 @@ async def test_a_real_gateway_is_ready_and_shows_its_members(
     async with embedded_gateway(seed=4) as gateway:
         bench = Bench(host, run_check=ClusterCheck.run)
         bench.fill(gateway.url, (gateway.username, gateway.password))
-        bench.test.button.click()
+        user.scroll_and_click(bench.test.button)
         await until(lambda: not bench.test.is_running)
         assert bench.test.verdict.title.text() == "Ready to connect"
         assert sorted(row.name for row in bench.test.summary.members) == ["node1", "node2", "node3"]
@@ -226,7 +227,7 @@ async def test_closing_the_dialog_during_a_test_does_the_real_gateway_no_harm(
     async with RealGateway(first_status_s=0.2) as gateway:  # which fails this test if it would have died of it
         bench = Bench(host, run_check=ClusterCheck.run)
         bench.fill(gateway.url, ("admin", "admin123"))
-        bench.test.button.click()
+        user.scroll_and_click(bench.test.button)
         await until(lambda: bool(gateway.sockets))
         await bench.close()
         await until(lambda: not gateway.sockets)

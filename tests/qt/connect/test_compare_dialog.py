@@ -5,6 +5,7 @@ from PySide6.QtWidgets import QApplication, QWidget
 from helios_desktop.core.monitor.data_comparison import ComparisonResult
 from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.compare_dialog import CompareDialog
+from tests.qt import user
 from tests.qt.recordings import Until
 
 
@@ -22,7 +23,7 @@ async def test_data_is_compared_only_after_the_user_has_read_what_it_costs(qapp:
     dialog = CompareDialog(window, FakeMonitor(), Tasks(failures.append))  # type: ignore[arg-type]
     dialog.open()
     assert "reads its whole database" in dialog.text.text()
-    dialog.compare.click()
+    user.click(dialog.compare)
     await until(lambda: "c was not compared: timeout." in dialog.text.text())
     assert dialog.text.text().startswith("No result: fewer than two members")
     assert not dialog.compare.isEnabled()

@@ -17,6 +17,7 @@ from helios_desktop.core.system.tasks import Tasks
 from helios_desktop.qt.connect.choices import ETCD, GATEWAY, SSH
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.targets import make_config
+from tests.qt import user
 from tests.qt.connect.checks import pass_all
 from tests.qt.scene import FakeHost
 from tests.systems import HOME, NO_SUCH_FILE
@@ -181,7 +182,7 @@ async def test_invalid_ca_file_is_reported_below_the_field(asked: Asked, tmp_pat
 
 async def test_a_name_saves_a_profile_that_holds_no_secret(asked: Asked) -> None:
     asked.fill("https://gateway.example.com:8443", name="prod-eu")
-    asked.dialog.form.environment.buttons["PROD"].click()
+    user.scroll_and_click(asked.dialog.form.environment.buttons["PROD"])
     await asked.connect()
     saved = asked.host.saved_clusters.get("prod-eu")
     answer = asked.dialog.answer
@@ -329,10 +330,10 @@ async def test_another_environment_label_can_be_typed_and_is_shown_again(qtbot: 
 def test_advanced_options_are_collapsed(asked: Asked) -> None:
     for field in (asked.dialog.form.ca_file, asked.dialog.form.token):
         assert not field.isVisible()
-    asked.dialog.form.more.click()
+    user.scroll_and_click(asked.dialog.form.more)
     for field in (asked.dialog.form.ca_file, asked.dialog.form.token):
         assert field.isVisible()
-    asked.dialog.form.more.click()
+    user.scroll_and_click(asked.dialog.form.more)
     assert not asked.dialog.form.ca_file.isVisible()
 
 
@@ -390,9 +391,9 @@ async def test_a_sentence_is_never_cut_off(asked: Asked) -> None:
 def test_each_choice_has_only_its_own_fields(asked: Asked) -> None:
     form, files = asked.dialog.form, ["ca_file", "cert_file", "key_file"]
     assert asked.rows == ["address", "username", "password", "name"]
-    form.choices.buttons[ETCD].click()
+    user.scroll_and_click(form.choices.buttons[ETCD])
     assert asked.rows == ["address", *files, "name"]
-    form.choices.buttons[SSH].click()
+    user.scroll_and_click(form.choices.buttons[SSH])
     assert asked.rows == ["address", "jump_host", "certificates", "name"]
     form.certificates.setCurrentText("Files on this machine")
     assert asked.rows == ["address", "jump_host", "certificates", *files, "name"]
@@ -400,7 +401,7 @@ def test_each_choice_has_only_its_own_fields(asked: Asked) -> None:
 
 def test_tab_follows_the_rows_of_the_choice_and_ends_at_the_buttons(asked: Asked) -> None:
     dialog, form = asked.dialog, asked.dialog.form
-    form.choices.buttons[SSH].click()
+    user.scroll_and_click(form.choices.buttons[SSH])
     form.choices.buttons[SSH].setFocus()
     for expected in (form.address, form.jump_host, form.certificates, form.name, form.more, dialog.test.button):
         QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Tab)
@@ -413,7 +414,7 @@ def test_an_address_selects_its_choice_and_the_user_can_overrule_it(asked: Asked
     assert form.choices.buttons[GATEWAY].isChecked()
     form.address.setText("https://one:2379")
     assert form.choices.buttons[ETCD].isChecked()
-    form.choices.buttons[GATEWAY].click()
+    user.scroll_and_click(form.choices.buttons[GATEWAY])
     form.address.setText("https://one:2379 https://two:2379")
     assert form.choices.buttons[GATEWAY].isChecked()
 
@@ -475,8 +476,7 @@ async def test_a_chosen_file_is_described_at_once_and_saved_with_its_absolute_pa
     form.address.setText("https://one:2379")
     QTest.keyClick(form.rows["cert_file"].controls[1], Qt.Key.Key_Space)
     (picker,) = asked.dialog.findChildren(QFileDialog)
-    picker.fileSelected.emit(str(tmp_path / "ada.crt"))
-    picker.reject()
+    user.pick_file(picker, tmp_path / "ada.crt")
     assert asked.note("cert_file") == "ada, valid until 2035-12-20"
     assert await asked.is_open_with("key_file", "Specify the key's file")
     form.key_file.setText("~/ada.key")

@@ -6,12 +6,13 @@ from pathlib import Path
 
 import pytest
 from PySide6.QtCore import QSettings
-from PySide6.QtWidgets import QApplication
+from PySide6.QtWidgets import QApplication, QMenu
 
 from helios_desktop.qt.connect.choices import ETCD, LOGS
 from helios_desktop.qt.connect.connect_dialog import ConnectDialog
 from helios_desktop.qt.connect.log_files import _COMMANDS
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost
 from tests.systems import posix_shell
@@ -47,25 +48,27 @@ async def test_files_are_opened_and_stay_listed_after_a_failure(
 ) -> None:
     paths = [tmp_path / "cp1.log", tmp_path / "notes.txt"]
     host.error = "notes.txt is not an etcd log."
-    window.commands["cluster.logs"].trigger()
+    user.choose(window, "File", "Open log files")
     dialog = await shown_dialog(window, until)
-    dialog.accept_button.click()
+    user.click(dialog.accept_button)
     assert dialog.logs.note.text() == "Add at least one file or folder."
     dialog.logs.add([*paths, paths[0]])
-    dialog.accept_button.click()
+    user.click(dialog.accept_button)
     dialog = await shown_dialog(window, until)
     assert (host.recordings, dialog.logs.note.text()) == (paths, host.error)
     host.error = None
-    dialog.logs.list.item(1).setSelected(True)
-    dialog.logs.remove.click()
-    dialog.accept_button.click()
+    user.click_row(dialog.logs.list, dialog.logs.list.model().index(1, 0))
+    user.click(dialog.logs.remove)
+    user.click(dialog.accept_button)
     await until(lambda: host.recordings == [*paths, paths[0]])
 
 
 async def test_logs_are_opened_without_a_connection_test(window: MainWindow, until: Until) -> None:
-    window.commands["cluster.connect"].trigger()
+    file_menu = window.menuBar().findChildren(QMenu)[0]
+    assert file_menu.actions()[0].text() == "&Connect to a cluster…"
+    user.choose(window, "File", "Connect to a cluster")
     dialog = await shown_dialog(window, until)
     for choice, button, has_test in ((LOGS, "Open", False), (ETCD, "Connect", True)):
-        dialog.form.choices.buttons[choice].click()
+        user.click(dialog.form.choices.buttons[choice])
         assert (dialog.accept_button.text(), dialog.test.button.isVisible()) == (button, has_test)
     dialog.reject()

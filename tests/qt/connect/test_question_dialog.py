@@ -14,6 +14,7 @@ from helios_desktop.core.sources.net.credentials import Credentials
 from helios_desktop.core.sources.net.endpoint import Question
 from helios_desktop.qt.connect.question_dialog import QuestionDialog, Questions
 from helios_desktop.qt.widgets.dialogs import ModalDialog
+from tests.qt import user
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -62,7 +63,7 @@ async def test_enter_cancels_a_new_host_key_and_only_its_button_accepts_it(askin
     assert dialog.text.textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
     QTest.keyClick(dialog.focusWidget(), Qt.Key.Key_Return)
     assert await first is None
-    (await asking.dialog()).accept_button.click()
+    user.click((await asking.dialog()).accept_button)
     assert await second == "yes"
 
 
@@ -98,7 +99,7 @@ async def test_a_question_is_above_an_open_dialog_and_outlives_it(asking: Asking
     below.reject()
     await until(lambda: asking.window.findChildren(ModalDialog) == [dialog])
     assert QApplication.activeModalWidget() is dialog
-    dialog.accept_button.click()
+    user.click(dialog.accept_button)
     assert await answer == "yes"
 
 

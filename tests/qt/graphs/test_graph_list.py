@@ -11,6 +11,7 @@ from PySide6.QtWidgets import QApplication, QMenu
 from helios_desktop.core.model.topics import ALL_TOPICS, Topic
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
 from tests.qt.scene import FakeHost, Story, show
 
 pytestmark = pytest.mark.slow(keep_every=3)
@@ -120,10 +121,9 @@ async def test_list_becomes_a_menu_beside_the_side_panel(window: MainWindow) -> 
     assert (panels.graph_list.isVisible(), button.isVisible()) == (True, False)
     panels.side.open("inspector")
     assert (panels.graph_list.isVisible(), button.isVisible()) == (False, True)
-    button.click()
+    user.click(button)
     (menu,) = button.findChildren(QMenu)
-    next(action for action in menu.actions() if action.text() == "sessions\t2").trigger()
-    menu.close()
+    user.choose(menu, "sessions\t2")
     assert "sessions" in in_view(window)
     panels.side.close_page()
     assert panels.graph_list.isVisible()

@@ -12,7 +12,7 @@ from unittest import mock
 import msgspec
 import pytest
 from PySide6.QtCore import QPoint, QPointF, QSettings, Qt
-from PySide6.QtGui import QAction, QGuiApplication
+from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
 from PySide6.QtWidgets import QApplication, QFileDialog, QMenu, QMessageBox
 from pytestqt.qtbot import QtBot
@@ -36,6 +36,7 @@ from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from tests.core.cluster.incidents.builders import incident_of
+from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drawn, graph, labels, latency_report, place, reading, run
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until, begin, go_on, written
@@ -118,7 +119,7 @@ def test_topic_that_is_turned_off_says_so_and_disturbs_no_other_graph(
     assert graph(panel, "commit_rate").lines[0].points.joins[:-1].all()
     (button,) = drawn(panel).findChildren(FlatButton)
     assert button.isVisible()
-    button.click()
+    user.click(button)
     assert Topic.LATENCY in live.monitor.topics
 
 
@@ -221,7 +222,7 @@ def test_selected_graphs_are_remembered(
     panel.toggle("term")
     panel.toggle("latency")
     menu = actions.menu(graph(panel, "term"))
-    next(action for action in menu.actions() if action.text() == "Move up").trigger()
+    user.choose_in(menu, "Move up")
     other = GraphsPanel(view, settings)
     qtbot.addWidget(other)
     assert [one.definition.key for one in other.graphs] == ["term", "commit_rate"]
@@ -268,7 +269,7 @@ def test_votes_have_a_graph_once_one_was_sent(panel: GraphsPanel, view: ViewCont
 def test_menu_of_a_graph_removes_it(panel: GraphsPanel, view: ViewContext, live: Story, actions: GraphActions) -> None:
     run(live, 20)
     show(view, live.monitor)
-    next(entry for entry in actions.menu(graph(panel)).actions() if entry.text() == "Remove graph").trigger()
+    choose(actions, graph(panel), "Remove graph")
     assert panel.shown_keys == ["commit_rate"]
 
 
@@ -319,7 +320,7 @@ def test_name_in_a_saved_graph_is_neither_a_formula_nor_garbled(
         mock.patch.object(type(graph(panel).definition), "full_title", "\N{MINUS SIGN}1+ü"),
         mock.patch.object(actions, "_ask_path") as save,
     ):
-        next(action for action in menu.actions() if action.text() == "Save as CSV…").trigger()
+        user.choose_in(menu, "Save as CSV…")
     assert save.call_args.args[1].decode().splitlines()[0] == "\ufeffTime,'-1+ü node2 (ms)"
 
 
@@ -331,10 +332,11 @@ def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
     show(view, live.monitor)
     path = tmp_path / "earlier"
     path.write_text("precious")
-    next(action for action in actions.menu(graph(panel)).actions() if action.text() == label).trigger()
+    choose(actions, graph(panel), label)
     (dialog,) = panel.findChildren(QFileDialog)
     with mock.patch("os.fsync", side_effect=OSError(errno.ENOSPC, "No space left on device")):
-        dialog.fileSelected.emit(str(path))
+        dialog.setOption(QFileDialog.Option.DontConfirmOverwrite)
+        user.pick_file(dialog, path)
     (box,) = panel.findChildren(QMessageBox)
     assert "the disk is full" in box.text()
     assert path.read_text() == "precious"
@@ -416,7 +418,6 @@ async def test_replay_shows_what_was_recorded_after_the_live_graphs_had_read_the
 ) -> None:
     path, begun_ns = await written(recorded, until), recorded.now_ns
     scale = TimeScale(begun_ns - 300 * NS, begun_ns + 60 * NS, 1_000)
-    view.live = recorded.monitor
     show(view, recorded.monitor)
     history = History(lambda: None)
     history.open(path)
@@ -521,7 +522,9 @@ async def test_incident_shows_its_graphs_with_their_extremes(
 
 
 def choose(actions: GraphActions, row: GraphRow, text: str) -> None:
-    next(action for action in actions.menu(row).findChildren(QAction) if action.text() == text).trigger()
+    menu = actions.menu(row)
+    above = [below.title() for below in menu.findChildren(QMenu) if text in (entry.text() for entry in below.actions())]
+    user.choose_in(menu, *above, text)
 
 
 def test_click_on_a_name_isolates_its_line(panel: GraphsPanel, view: ViewContext, live: Story) -> None:
@@ -559,9 +562,8 @@ def test_graph_is_saved(panel: GraphsPanel, live: Story, tmp_path: Path, kind: s
     show(panel.view, live.monitor)
     choose(GraphActions(panel), graph(panel), f"Save as {kind}…")
     (dialog,) = panel.findChildren(QFileDialog)
-    dialog.fileSelected.emit(str(tmp_path / "saved"))
-    dialog.close()
-    assert (tmp_path / "saved").read_bytes().startswith(start)
+    user.pick_file(dialog, tmp_path / "saved.out")
+    assert (tmp_path / "saved.out").read_bytes().startswith(start)
 
 
 def test_histogram_is_called_a_count(panel: GraphsPanel, view: ViewContext, live: Story) -> None:

@@ -23,6 +23,7 @@ from helios_desktop.qt.graphs.time_range import RangeDialog, RangeMenu
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.view import ViewContext
 from helios_desktop.qt.widgets.flat_button import FlatButton
+from tests.qt import user
 from tests.qt.graphs.driver import NBSP, drag, drawn, graph, place, reading, run
 from tests.qt.scene import NS, START_S, Story, show
 from tests.systems import sets_time_zone
@@ -126,7 +127,7 @@ def test_range_button_shows_and_changes_the_range(
     assert drawn(panel).scale.span_ns == pytest.approx(60 * NS)
     menu.show_range(view.times)
     assert button.text() == "1\xa0min"
-    next(action for action in menu.actions() if action.text() == "1\xa0h").trigger()
+    user.choose_in(menu, "1\xa0h")
     assert button.text() == "1\xa0h"
     assert drawn(panel).scale.span_ns == pytest.approx(3_600 * NS)
     assert GraphsPanel(view, settings).range.length_s == 3_600

@@ -20,6 +20,7 @@ from helios_desktop.qt.live_settings import LiveSettings
 from helios_desktop.qt.manage.settings_controls import control_for
 from helios_desktop.qt.manage.settings_dialog import AlertTest, SettingsDialog
 from helios_desktop.qt.widgets.fields import Segments
+from tests.qt import user
 from tests.qt.recordings import Until
 
 pytestmark = pytest.mark.qt_log_ignore("propagateSizeHints", extend=True)
@@ -61,7 +62,7 @@ def test_every_setting_has_a_row_that_is_shown_to_screen_readers(dialog: Setting
 
 
 def test_change_applies_immediately_and_is_saved(dialog: SettingsDialog, live: LiveSettings) -> None:
-    segments(dialog, THEME).buttons["light"].click()
+    user.scroll_and_click(segments(dialog, THEME).buttons["light"])
     assert live.current.window.theme == "light"
     spin = number(dialog, DAYS)
     spin.selectAll()
@@ -92,7 +93,7 @@ def test_only_a_changed_setting_can_be_reset_and_the_button_names_the_default(
     assert not row.back.isHidden()
     assert row.back.text() == "Reset to Use system setting"
     assert dialog.rows[DAYS].back.text() == "Reset to 7\xa0days"
-    row.back.click()
+    user.scroll_and_click(row.back)
     assert live.current == Settings()
     assert row.back.isHidden()
 
@@ -117,7 +118,7 @@ async def test_an_editor_changes_the_dialog_and_a_mistake_is_shown_by_line(
 def test_write_error_is_shown_and_the_control_is_reverted(dialog: SettingsDialog, live: LiveSettings) -> None:
     live.file.path.parent.mkdir()
     live.file.path.write_text("[window", "utf-8")
-    segments(dialog, THEME).buttons["light"].click()
+    user.scroll_and_click(segments(dialog, THEME).buttons["light"])
     assert "line 1" in dialog.rows[THEME].error.text()
     assert dialog.rows[THEME].error.isVisible()
     assert segments(dialog, THEME).value == "system"
@@ -129,7 +130,7 @@ def test_the_file_is_written_before_it_is_opened(
 ) -> None:
     for is_there in (True, False):
         monkeypatch.setattr(QDesktopServices, "openUrl", lambda _url, is_there=is_there: is_there)
-        dialog.open_file.click()
+        user.scroll_and_click(dialog.open_file)
         assert dialog.mistakes.isVisible() is not is_there
     assert str(live.file.path) in dialog.mistakes.text()
     assert live.file.path.read_text("utf-8").startswith("# Changes take effect")
@@ -174,7 +175,8 @@ def test_set_of_choices_has_checkboxes() -> None:
     _setting, control = made("kinds", chosen)
     first = control.widget.findChildren(QCheckBox)[0]
     assert first.text() == "Incidents"
-    first.click()
+    control.widget.show()
+    user.scroll_and_click(first)
     assert chosen == [ALL_KINDS - {"incident"}]
 
 
@@ -196,12 +198,13 @@ def test_a_table_gets_names_with_a_value_each() -> None:
     _setting, control = made("clusters", chosen)
     (add,) = control.widget.findChildren(QComboBox)
     assert [add.itemText(index) for index in range(add.count())] == ["Add…", "Production", "Dev"]
-    add.activated.emit(1)
+    control.widget.show()
+    QTest.keyClick(add, Qt.Key.Key_Down)
     assert chosen == [{"prod": frozenset()}]
     control.show(chosen[-1])
-    control.widget.findChildren(QCheckBox)[1].click()
+    user.scroll_and_click(control.widget.findChildren(QCheckBox)[1])
     assert chosen[-1] == {"prod": frozenset({"observer_lost"})}
-    control.widget.findChildren(QPushButton)[0].click()
+    user.scroll_and_click(control.widget.findChildren(QPushButton)[0])
     assert chosen[-1] == {}
 
 
@@ -210,12 +213,12 @@ async def test_send_a_test_shows_a_result_per_target(qapp: QApplication, live: L
     test = AlertTest(live, Tasks(failures.append))
     dialog = SettingsDialog(live, footers={("alerts", "command"): test})
     dialog.show()
-    test.button.click()
+    user.scroll_and_click(test.button)
     await until(test.button.isEnabled)
     assert test.result.text() == "Nothing to test: set a webhook or a command."
     live.put(("alerts", "webhook"), "http://127.0.0.1:1/hooks/KEY")
     live.put(("alerts", "command"), shlex.join([sys.executable, "-c", ""]))
-    test.button.click()
+    user.scroll_and_click(test.button)
     await until(test.button.isEnabled)
     webhook, command = test.result.text().splitlines()
     assert webhook.startswith("Webhook: Connection refused")

@@ -30,6 +30,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog, ExportScope
 from helios_desktop.qt.view import ViewContext
 from tests.core.export.story import NS, START_NS, story, write_journal
+from tests.qt import user
 from tests.qt.recordings import Until
 from tests.qt.scene import strict_tasks
 from tests.systems import posix_files
@@ -57,7 +58,7 @@ def dialog_of(qtbot: QtBot, source: ClusterSource, *chosen: EventFilter) -> Expo
     dialog = ExportDialog(source, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), scopes)
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
     dialog.open()
-    dialog.has_periodic.click()
+    user.click(dialog.has_periodic)
     return dialog
 
 
@@ -91,9 +92,10 @@ async def test_each_scope_shows_its_count(qtbot: QtBot, monitor: Monitor, until:
 async def test_periodic_messages_are_left_out_unless_asked_for(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
     dialog = ExportDialog(monitor, ViewContext(DARK, TimeStyle.UTC), strict_tasks(), [ExportScope("all", EVERYTHING)])
     qtbot.addWidget(dialog, before_close_func=ExportDialog.reject)
+    dialog.open()
     await until(lambda: dialog.counts[0].text() == "2 events")
     assert dialog.periodic_note.text().endswith("are left out.")
-    dialog.has_periodic.click()
+    user.click(dialog.has_periodic)
     await until(lambda: dialog.counts[0].text() == "4 events")
     assert dialog.periodic_note.text() == ""
     await settled()
@@ -108,13 +110,13 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, unti
     await settled()
     assert dialog.preview_note.text() == "first 2 of 2 rows, 3 of 10 columns"
     assert dialog.size_note.text().startswith("2 events, about ")
-    dialog.scopes[1].click()
+    user.click(dialog.scopes[1])
     await until(lambda: len(preview_of(dialog).splitlines()) == 5)
-    dialog.formats.buttons[Format.EVENTS].click()
+    user.click(dialog.formats.buttons[Format.EVENTS])
     await until(lambda: preview_of(dialog).startswith('{"type":"peer_change"'))
-    dialog.formats.buttons[Format.LOG].click()
+    user.click(dialog.formats.buttons[Format.LOG])
     await until(lambda: preview_of(dialog).startswith("2023/11/14 22:13:20 {"))
-    dialog.formats.buttons[Format.FRAMES].click()
+    user.click(dialog.formats.buttons[Format.FRAMES])
     await until(lambda: preview_of(dialog).startswith('{"received_at":"2023-11-14T22:13:20'))
     assert not dialog.is_utc.isEnabled()
     await settled()
@@ -123,7 +125,7 @@ async def test_preview_follows_every_choice(qtbot: QtBot, monitor: Monitor, unti
 async def test_file_has_the_name_of_the_cluster_and_the_ending_of_the_format(qtbot: QtBot, monitor: Monitor) -> None:
     dialog = dialog_of(qtbot, monitor)
     for file_format in (Format.EVENTS, Format.CSV):
-        dialog.formats.buttons[file_format].click()
+        user.click(dialog.formats.buttons[file_format])
         assert Path(dialog.path.text()).name.startswith("Demo-one-2023-11-1")
         assert dialog.path.text().endswith(file_format.suffix)
     await settled()
@@ -132,7 +134,7 @@ async def test_file_has_the_name_of_the_cluster_and_the_ending_of_the_format(qtb
 async def test_events_are_copied(qtbot: QtBot, monitor: Monitor, until: Until) -> None:
     dialog = dialog_of(qtbot, monitor)
     await until(dialog.copy.isEnabled)
-    dialog.copy.click()
+    user.click(dialog.copy)
     await settled()
     assert len(QGuiApplication.clipboard().text().splitlines()) == 3
     assert dialog.message.text() == "Copied."
@@ -142,7 +144,7 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
     qtbot: QtBot, monitor: Monitor, tmp_path: Path, until: Until
 ) -> None:
     dialog = dialog_of(qtbot, monitor)
-    dialog.formats.buttons[Format.EVENTS].click()
+    user.click(dialog.formats.buttons[Format.EVENTS])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     await until(dialog.write.isEnabled)
@@ -159,7 +161,7 @@ async def test_export_writes_the_selected_events_and_reports_their_number(
 
 async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Monitor, tmp_path: Path) -> None:
     dialog = dialog_of(qtbot, monitor)
-    dialog.scopes[1].click()
+    user.click(dialog.scopes[1])
     dialog.path.setText(str(tmp_path / "out.csv"))
     dialog.start()
     await settled()
@@ -168,7 +170,7 @@ async def test_everything_recorded_exports_all_events(qtbot: QtBot, monitor: Mon
 
 async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, tmp_path: Path, until: Until) -> None:
     dialog = dialog_of(qtbot, replay, EventFilter(types=frozenset({"leader_change"})))
-    dialog.formats.buttons[Format.EVENTS].click()
+    user.click(dialog.formats.buttons[Format.EVENTS])
     await until(lambda: dialog.counts[0].text() == "2 events")
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
@@ -182,7 +184,7 @@ async def test_replay_exports_the_whole_recording(qtbot: QtBot, replay: Replay, 
 
 async def test_frames_are_written_as_they_were_received(qtbot: QtBot, replay: Replay, tmp_path: Path) -> None:
     dialog = dialog_of(qtbot, replay, EVERYTHING)
-    dialog.formats.buttons[Format.FRAMES].click()
+    user.click(dialog.formats.buttons[Format.FRAMES])
     path = tmp_path / "out.jsonl"
     dialog.path.setText(str(path))
     written = QSignalSpy(dialog.written)
@@ -231,14 +233,14 @@ async def test_cancel_stops_the_export_and_keeps_the_old_file(qtbot: QtBot, moni
     dialog.path.setText(str(path))
     dialog.start()
     await asyncio.sleep(0)
-    dialog.cancel.click()
+    user.click(dialog.cancel)
     assert dialog.isVisible()
     await settled()
     assert path.read_text("utf-8") == "old"
     assert os.listdir(tmp_path) == ["out.jsonl"]  # noqa: PTH208 - a listing of one folder, in a test
     assert "cancelled" in dialog.message.text()
     assert dialog.message.property("kind") == "dim"
-    dialog.cancel.click()
+    user.click(dialog.cancel)
     assert not dialog.isVisible()
 
 

@@ -83,12 +83,12 @@ class Incidents:
     def __init__(self, qtbot: QtBot) -> None:
         self.log = EventLog()
         self.view = ViewContext(DARK, TimeStyle.UTC)
-        self.panel = TimelinePanel(self.view, strict_tasks())
+        self.panel = TimelinePanel(self.view, strict_tasks(), lambda: None)
+        self.view.source_changed.connect(self.panel.show_source)
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)
         self.source = Recorded(CONFIG, None, self.log)
         show(self.view, self.source)
-        self.panel.show_source()
         self.panel.header.choose_tab(Tab.INCIDENTS)
         self.panel.show()
 
@@ -396,7 +396,6 @@ async def test_repeats_of_earlier_sessions_are_counted(qtbot: QtBot, tmp_path: P
     recording.close()
     timeline.log = EventLog(start=4)
     show(timeline.view, Recorded(CONFIG, recording.path, timeline.log))
-    timeline.panel.show_source()
     timeline.add(snapshot(4, "node1"))
     await until(lambda: timeline.rows[0].endswith("3 earlier"))
     assert sentences(timeline)[1:] == ["Recording started."]
@@ -412,11 +411,11 @@ async def stopped(qtbot: QtBot, tmp_path: Path) -> AsyncIterator[tuple[Story, Ti
     """A leader that was stopped, with its journal."""
     story = await pictures.recorded(tmp_path)
     view = ViewContext(DARK, TimeStyle.UTC)
-    panel = TimelinePanel(view, strict_tasks())
+    panel = TimelinePanel(view, strict_tasks(), lambda: None)
+    view.source_changed.connect(panel.show_source)
     qtbot.addWidget(panel)
     panel.resize(1_000, 320)
     show(view, story.monitor)
-    panel.show_source()
     panel.show()
     yield story, panel, view
     panel.close_files()

@@ -31,6 +31,7 @@ from helios_desktop.qt.timeline import messages
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.timeline.panel import TimelinePanel
 from helios_desktop.qt.view import ViewContext
+from tests.qt import user
 from tests.qt.recorded import Recorded, Recording
 from tests.qt.scene import show, strict_tasks
 
@@ -49,8 +50,8 @@ class Timeline:
 
     def __init__(self, qtbot: QtBot, source: ClusterSource | None) -> None:
         self.view = ViewContext(DARK, TimeStyle.UTC)
-        self.panel = TimelinePanel(self.view, strict_tasks())
-        self.panel.live_requested.connect(lambda: self.view.navigator.go_live())
+        self.panel = TimelinePanel(self.view, strict_tasks(), lambda: None)
+        self.view.source_changed.connect(self.panel.show_source)
         qtbot.addWidget(self.panel)
         self.panel.resize(1_000, 320)
         self.show(source)
@@ -60,7 +61,6 @@ class Timeline:
     def show(self, source: ClusterSource | None) -> None:
         """Show another cluster."""
         show(self.view, source)
-        self.panel.show_source()
 
     def add(self, events: Iterable[Event]) -> None:
         """Let events arrive, and the next batch be shown."""
@@ -98,7 +98,7 @@ def test_scrolling_down_holds_the_rows_and_new_events_are_counted(timeline: Time
     assert timeline.numbers == before
     assert timeline.panel.incidents.rowCount() == 100
     assert table.newer.text() == "+37 new"
-    table.newer.click()
+    user.click(table.newer)
     assert not timeline.view.is_paused
     assert timeline.panel.incidents.rowCount() == 137
     assert not table.is_scrolled
@@ -199,16 +199,14 @@ def test_mistake_in_the_filter_is_explained_and_the_last_filter_stays(timeline: 
 def test_menus_write_the_text_of_the_filter(timeline: Timeline) -> None:
     timeline.add([event(0, node="node1"), event(1, node="node2")])
     panel = timeline.panel
-    actions = {
-        action.text(): action for action in panel.event_menu(panel.incidents.index(1, 0)).actions() if action.text()
-    }
-    actions["Not node1"].trigger()
+    first, second = (panel.event_menu(panel.incidents.index(1, 0)) for _ in range(2))
+    user.choose_in(first, "Not node1")
     assert panel.header.search.text() == "-node:node1"
     assert tuple(timeline.numbers) == (1,)
-    actions["Only node1"].trigger()
+    user.choose_in(second, "Only node1")
     assert panel.header.search.text() == "node:node1"
     assert panel.header.nodes.text() == "node1"
-    panel.header.nodes.click()
+    user.click(panel.header.nodes)
     assert panel.header.search.text() == ""
     assert panel.incidents.rowCount() == 2
 
@@ -217,7 +215,7 @@ def test_opening_a_node_shows_what_concerns_it(timeline: Timeline) -> None:
     timeline.add([event(0, node="node1"), event(1, node="node2")])
     timeline.view.open_node("node2")
     assert tuple(timeline.numbers) == (1,)
-    timeline.panel.header.nodes.click()
+    user.click(timeline.panel.header.nodes)
     assert timeline.view.node is None
     assert timeline.panel.incidents.rowCount() == 2
 
@@ -317,7 +315,8 @@ def test_events_in_memory_stay_when_recording_ends(past: Past) -> None:
 @pytest.mark.parametrize("is_paused", [False, True])
 def test_events_that_arrive_while_hidden_are_complete(past: Past, is_paused: bool) -> None:
     source = past.watch([frame(n) for n in range(100)])
-    past.timeline.view.pause(is_paused)
+    if is_paused:
+        past.timeline.view.navigator.pause()
     past.panel.hide()
     night = [frame(n) for n in range(100, 500)]
     source.log.extend(night)

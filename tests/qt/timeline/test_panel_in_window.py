@@ -3,7 +3,7 @@
 from collections.abc import AsyncIterator
 
 import pytest
-from PySide6.QtCore import QSettings, Qt
+from PySide6.QtCore import QPoint, QSettings, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
@@ -11,6 +11,7 @@ from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.header import Tab
 from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
 from tests.qt.recordings import Until
 from tests.qt.scene import FakeHost, Story, show
 from tests.qt.timeline.test_incidents import change, incident
@@ -64,9 +65,9 @@ async def test_time_under_the_pointer_is_marked_in_graphs_and_list(window: MainW
     timeline, charts = window.panels.timeline, window.panels.charts
     timeline.header.choose_tab(Tab.ALL)
     rows, newest = timeline.incident_list, timeline.incidents.index(0, 0)
-    QTest.mouseMove(rows.viewport(), rows.visualRect(newest).center())
+    user.point(rows.viewport(), rows.visualRect(newest).center())
     assert charts.pointed_ns == rows.rows()[0].at_ns
-    charts.pointed.emit(charts.pointed_ns)
+    user.point(charts, QPoint(int(charts.axis_area.right()), charts.height() // 2))
     painted = [rows._painted(newest.siblingAtRow(row)) for row in range(timeline.incidents.rowCount())]
     assert sum(row is not None and row.is_pointed for row in painted) == 1
 
@@ -80,5 +81,5 @@ async def test_highlight_leaves_a_step_for_the_incident_that_is_opened(window: M
     rows.setCurrentIndex(model.index(0, 0, model.index(1, 0)))
     assert panels.selected is not None
     window.view.navigator.open_incident(other.body)
-    show(panels.view, None, panels.selected)  # as when the replay of the incident has opened
+    panels.timeline.show_source(panels.selected)  # as when the replay of the incident has opened
     assert model.incident_at(rows.currentIndex()) == other.body

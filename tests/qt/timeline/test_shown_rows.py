@@ -288,7 +288,6 @@ async def test_timeline_says_that_older_incidents_were_not_read(
     recording.add(replace(ended, evidence=(ended.observation,)) for ended in events)
     recording.close()
     show(timeline.view, Recorded(CONFIG, recording.path, EventLog(start=4)))
-    timeline.panel.show_source()
     await until(lambda: timeline.model.total == 2)
     assert "newest only" in timeline.panel.header.message.text()
     for unaffected in (parse_filter("type:snapshot"), replace(parse_filter(""), since_ns=events[-1].at_ns)):
