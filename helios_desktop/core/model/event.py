@@ -33,6 +33,7 @@ _PHASE_TEXTS: Final = {
 }
 _CAUSE_TEXTS: Final = {
     Cause.REFUSED: "connection refused",
+    Cause.BAD_CREDENTIALS: "no valid login",  # also if none was sent
     Cause.NOT_ADMIN: "access denied",
     Cause.SERVER_CLOSED: "closed by the server",
 }

@@ -61,7 +61,8 @@ async def sign_in(window: MainWindow, name: str, until: Until) -> None:
     await until(lambda: isinstance(QApplication.activeModalWidget(), ConnectDialog))
     dialog, header = QApplication.activeModalWidget(), window.panels.header
     assert isinstance(dialog, ConnectDialog)
-    assert (header.cluster.text(), header.sign_in.isVisible()) == (name, True)
+    await until(header.sign_in.isVisible)
+    assert header.cluster.text() == name
     assert dialog.form.username.text() == USERNAME
     fill(dialog.form.password, PASSWORD)
     click(dialog.accept_button)

@@ -85,7 +85,7 @@ def test_selection_stays_while_other_rows_are_added_and_removed(panel: TimelineP
     click(panel, 1)
     click(panel, 3, SHIFT)
     panel.show_range((START_NS, START_NS + 5 * STEP_NS))
-    panel.set_instant(START_NS)
+    panel.refresh()
     assert len(copied(panel, "Copy as text")) == 3
 
 
