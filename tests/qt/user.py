@@ -155,4 +155,6 @@ def pick_file(dialog: QFileDialog, path: Path) -> None:
     assert field is not None
     field.selectAll()
     QTest.keyClicks(field, str(path))
+    if (suggestions := QApplication.activePopupWidget()) is not None:
+        suggestions.hide()
     QTest.keyClick(field, Qt.Key.Key_Return)

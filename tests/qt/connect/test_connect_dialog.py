@@ -182,6 +182,7 @@ async def test_invalid_ca_file_is_reported_below_the_field(asked: Asked, tmp_pat
 
 async def test_a_name_saves_a_profile_that_holds_no_secret(asked: Asked) -> None:
     asked.fill("https://gateway.example.com:8443", name="prod-eu")
+    user.scroll_and_click(asked.dialog.form.more)
     user.scroll_and_click(asked.dialog.form.environment.buttons["PROD"])
     await asked.connect()
     saved = asked.host.saved_clusters.get("prod-eu")

@@ -330,7 +330,7 @@ def test_graph_that_cannot_be_saved_leaves_the_earlier_file(
 ) -> None:
     run(live, 3)
     show(view, live.monitor)
-    path = tmp_path / "earlier"
+    path = tmp_path / "earlier.out"
     path.write_text("precious")
     choose(actions, graph(panel), label)
     (dialog,) = panel.findChildren(QFileDialog)

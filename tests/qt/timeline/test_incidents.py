@@ -83,6 +83,8 @@ class Incidents:
     def __init__(self, qtbot: QtBot) -> None:
         self.log = EventLog()
         self.view = ViewContext(DARK, TimeStyle.UTC)
+        self.opened: list[Incident] = []
+        self.view.navigator.open_incident = self.opened.append  # type: ignore[method-assign,assignment]
         self.panel = TimelinePanel(self.view, strict_tasks(), lambda: None)
         self.view.source_changed.connect(self.panel.show_source)
         qtbot.addWidget(self.panel)
@@ -157,12 +159,11 @@ def test_incident_opens_by_key_and_by_a_click_on_its_count(incidents: Incidents)
     assert incidents.lines(0) == ["node1: a changed", "node1: b changed ×2"]
     QTest.keyClick(view, Qt.Key.Key_Left)
     assert not view.isExpanded(first)
-    shown = QSignalSpy(incidents.view.incident_requested)
     view.viewport().grab()  # a click is on what was painted
     count = QPoint(view.viewport().width() - 60, view.visualRect(first).center().y())
     QTest.mouseClick(view.viewport(), Qt.MouseButton.LeftButton, pos=count)
     assert view.isExpanded(first)
-    assert shown.count() == 0
+    assert len(incidents.opened) == 0
     # It stays open while others begin.
     incidents.add(incident(100, "node2", until_s=101))
     assert view.isExpanded(model.index(1, 0))
@@ -174,7 +175,6 @@ def test_click_or_enter_shows_an_incident_and_its_events_can_be_selected(inciden
     panel, model = incidents.panel, incidents.model
     activated = QSignalSpy(panel.event_activated)
     view = panel.incident_list
-    shown = QSignalSpy(incidents.view.incident_requested)
     view.viewport().grab()  # a click is on what was painted
     for index in (model.index(0, 0), model.index(0, 0, model.index(0, 0))):
         QTest.mouseClick(view.viewport(), Qt.MouseButton.LeftButton, pos=view.visualRect(index).center())
@@ -182,7 +182,7 @@ def test_click_or_enter_shows_an_incident_and_its_events_can_be_selected(inciden
     view.setCurrentIndex(model.index(0, 0))
     QTest.keyClick(view, Qt.Key.Key_Return)
     QTest.keyClick(view, Qt.Key.Key_Space)
-    assert [shown.at(call)[0] for call in range(shown.count())] == [incidents.log[2].body] * 3
+    assert incidents.opened == [incidents.log[2].body] * 3
 
 
 def test_click_selects_what_was_under_the_pointer_although_an_incident_began(incidents: Incidents) -> None:

@@ -89,7 +89,7 @@ def timeline(qtbot: QtBot, monitor: Monitor) -> Timeline:
 
 def test_scrolling_down_holds_the_rows_and_new_events_are_counted(timeline: Timeline) -> None:
     timeline.add([event(n) for n in range(100)])
-    paused = QSignalSpy(timeline.view.paused)
+    paused = QSignalSpy(timeline.view.navigator.changed)
     table = timeline.panel.incident_list
     table.verticalScrollBar().setValue(20)
     assert not paused.count()

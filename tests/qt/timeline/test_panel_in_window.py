@@ -7,6 +7,7 @@ from PySide6.QtCore import QPoint, QSettings, Qt
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import QApplication
 
+from helios_desktop.core.model.incident import Incident
 from helios_desktop.qt.style.theme import DARK
 from helios_desktop.qt.timeline.export_dialog import ExportDialog
 from helios_desktop.qt.timeline.header import Tab
@@ -65,6 +66,7 @@ async def test_time_under_the_pointer_is_marked_in_graphs_and_list(window: MainW
     timeline, charts = window.panels.timeline, window.panels.charts
     timeline.header.choose_tab(Tab.ALL)
     rows, newest = timeline.incident_list, timeline.incidents.index(0, 0)
+    QApplication.processEvents()  # the rows have their places after the layout
     user.point(rows.viewport(), rows.visualRect(newest).center())
     assert charts.pointed_ns == rows.rows()[0].at_ns
     user.point(charts, QPoint(int(charts.axis_area.right()), charts.height() // 2))
@@ -80,6 +82,7 @@ async def test_highlight_leaves_a_step_for_the_incident_that_is_opened(window: M
     window.pacer.refresh()
     rows.setCurrentIndex(model.index(0, 0, model.index(1, 0)))
     assert panels.selected is not None
+    assert isinstance(other.body, Incident)
     window.view.navigator.open_incident(other.body)
     panels.timeline.show_source(panels.selected)  # as when the replay of the incident has opened
     assert model.incident_at(rows.currentIndex()) == other.body
