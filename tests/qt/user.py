@@ -153,8 +153,7 @@ def pick_file(dialog: QFileDialog, path: Path) -> None:
     """Type a path into a file dialog, and confirm it."""
     field = dialog.findChild(QLineEdit, "fileNameEdit")
     assert field is not None
-    field.selectAll()
-    QTest.keyClicks(field, str(path))
+    fill(field, str(path))
     if (suggestions := QApplication.activePopupWidget()) is not None:
         suggestions.hide()
     QTest.keyClick(field, Qt.Key.Key_Return)

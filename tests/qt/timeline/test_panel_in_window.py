@@ -69,7 +69,7 @@ async def test_time_under_the_pointer_is_marked_in_graphs_and_list(window: MainW
     QApplication.processEvents()  # the rows have their places after the layout
     user.point(rows.viewport(), rows.visualRect(newest).center())
     assert charts.pointed_ns == rows.rows()[0].at_ns
-    user.point(charts, QPoint(int(charts.axis_area.right()), charts.height() // 2))
+    user.point(charts, QPoint(int(charts.axis_area.right()) - 5, charts.height() // 2))
     painted = [rows._painted(newest.siblingAtRow(row)) for row in range(timeline.incidents.rowCount())]
     assert sum(row is not None and row.is_pointed for row in painted) == 1
 
