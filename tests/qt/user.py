@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from PySide6.QtCore import QModelIndex, QPoint, Qt
-from PySide6.QtGui import QAction, QKeySequence
+from PySide6.QtGui import QAction, QKeySequence, QTextCursor
 from PySide6.QtTest import QTest
 from PySide6.QtWidgets import (
     QAbstractItemView,
@@ -23,6 +23,7 @@ from PySide6.QtWidgets import (
     QMenuBar,
     QRadioButton,
     QScrollArea,
+    QTextBrowser,
     QWidget,
 )
 
@@ -92,6 +93,28 @@ def click_row(view: QAbstractItemView, index: QModelIndex, button: Qt.MouseButto
     """Scroll to a row, and click its middle."""
     view.scrollTo(index)
     click(view.viewport(), (view.visualRect(index) & view.viewport().rect()).center(), button)
+
+
+def links(text: QTextBrowser) -> dict[str, int]:
+    """Return the targets of all links, each with the position of its first character."""
+    found: dict[str, int] = {}
+    block = text.document().begin()
+    while block.isValid():
+        for part in block.textFormats():
+            if link := part.format.anchorHref():
+                found.setdefault(link, block.position() + part.start)
+        block = block.next()
+    return found
+
+
+def click_link(text: QTextBrowser, target: str) -> None:
+    """Scroll to the first link whose target begins like this, and click it."""
+    QApplication.sendPostedEvents()
+    cursor = QTextCursor(text.document())
+    cursor.setPosition(next(at for link, at in links(text).items() if link.startswith(target)))
+    if not text.viewport().rect().contains(text.cursorRect(cursor)):
+        text.verticalScrollBar().setValue(text.verticalScrollBar().value() + text.cursorRect(cursor).top())
+    click(text.viewport(), text.cursorRect(cursor).center() + QPoint(3, 0))
 
 
 def choose(menu: QMainWindow | QMenu | QMenuBar, *titles: str) -> None:

@@ -63,6 +63,7 @@ class ClusterMenu:
                 self._navigator.show_start_page,
                 MenuSection.SAVED,
                 "Ctrl+Shift+S",
+                needs=lambda context: "They are on this page." if context.is_start_page else "",
                 synonyms="edit remove delete duplicate start page",
             ),
         )

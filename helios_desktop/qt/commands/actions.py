@@ -18,6 +18,7 @@ class ActionContext:
     is_replay:       it shows a recording
     has_live:        a cluster is live, shown or behind a replay
     in_front:        what *Close* closes, such as `the recording`; "" for nothing
+    is_start_page:   it shows the saved clusters
     is_demo:         it shows the demo cluster of this program
     compares_data:   the members of the cluster can compute a hash of their data
     """
@@ -28,6 +29,7 @@ class ActionContext:
     is_replay: bool = False
     has_live: bool = False
     in_front: str = ""
+    is_start_page: bool = False
     is_demo: bool = False
     compares_data: bool = False
 

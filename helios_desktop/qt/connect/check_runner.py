@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
 from PySide6.QtCore import QPointF, QSize, Signal
-from PySide6.QtGui import QColor, QFont, QFontMetricsF, QGuiApplication, QPainter, QPaintEvent
+from PySide6.QtGui import QColor, QFont, QFontMetricsF, QPainter, QPaintEvent
 from PySide6.QtWidgets import QFrame, QLabel, QPushButton, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -20,6 +20,7 @@ from helios_desktop.qt.connect.check_summary import CheckSummary, SummaryRow, de
 from helios_desktop.qt.style.icons import ROLE_SYMBOLS, draw_symbol
 from helios_desktop.qt.style.style_sheet import BODY, GAP, SMALL, SPACE, TITLE
 from helios_desktop.qt.style.theme import Theme, theme_of, ui_font
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.dialogs import stacked
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_kind, show_text, show_tip
@@ -137,7 +138,7 @@ class ConnectionTest(QWidget):
 
     def _copy_details(self) -> None:
         if self.check is not None:
-            QGuiApplication.clipboard().setText(plain_numbers(details_text(self.check)))
+            copy_to_clipboard(plain_numbers(details_text(self.check)))
 
     def _build(self) -> None:
         self.setAccessibleName("Connection test")

@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any, Final, NamedTuple
 
 from PySide6.QtCore import QAbstractTableModel, QBuffer, QModelIndex, QPoint, QPointF, Qt
-from PySide6.QtGui import QCursor, QGuiApplication, QImage, QKeySequence, QPixmap, QShortcut
+from PySide6.QtGui import QCursor, QImage, QKeySequence, QPixmap, QShortcut
 from PySide6.QtWidgets import QFileDialog, QMenu, QMessageBox, QPushButton, QWidget
 
 from helios_desktop.core.export.csv_columns import table_line
@@ -24,9 +24,12 @@ from helios_desktop.core.model.timestamps import NS
 from helios_desktop.core.model.topics import Topic
 from helios_desktop.core.system.atomic_file import write_atomically, write_error
 from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
+from helios_desktop.qt.commands.palette_entries import PaletteEntry
+from helios_desktop.qt.graphs.graph_list import toggle_in_view
 from helios_desktop.qt.graphs.legend import Legend
 from helios_desktop.qt.graphs.panel import GraphsPanel
 from helios_desktop.qt.graphs.time_range import RangeDialog
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.dialogs import DialogTable, FramedDialog, Index
 
 MAX_ROWS: Final = 2_000
@@ -121,7 +124,8 @@ class GraphActions:
         selection = self._panel.selection
         for key, title in selection.titles.items():
             is_on = partial(self._panel.is_shown, key)
-            yield Action(f"graph.{key}", title, partial(self._panel.toggle, key), MenuSection.GRAPHS, is_on=is_on)
+            toggle = partial(self._panel.toggle, key)
+            yield Action(f"graph.{key}", title, toggle, MenuSection.GRAPHS, needs=needs_data, is_on=is_on)
         which = "The graph under the pointer, or the first one"
         actions: tuple[tuple[str, str, Callable[[], None], str, str], ...] = (
             ("copy", "Copy a graph as &data", self._copy_data, "", which),
@@ -131,6 +135,14 @@ class GraphActions:
         )
         for name, title, run, keys, tip in actions:
             yield Action(f"graphs.{name}", title, run, MenuSection.GRAPHS, keys, tip, needs_data)
+
+    def palette_entries(self) -> Iterator[PaletteEntry]:
+        """Yield an entry per graph that only this source has, such as a custom metric or a kind of RPC."""
+        panel = self._panel
+        for key, title in panel.selection.titles.items():
+            if key not in panel.selection.standard:
+                run, words = partial(toggle_in_view, panel, key), f"{key} metric"
+                yield PaletteEntry(f"graph.{key}", title, "Graphs", run, is_on=panel.is_shown(key), synonyms=words)
 
     # The context menu
 
@@ -239,7 +251,7 @@ class GraphActions:
 
     def copy_data(self, graph: GraphRow) -> None:
         """Copy the visible values: a line per time, a column per line of the graph, separated by tabs."""
-        QGuiApplication.clipboard().setText(self._table_text(graph, "\t"))
+        copy_to_clipboard(self._table_text(graph, "\t"))
 
     def _table_text(self, graph: GraphRow, separator: str) -> str:
         times, title = clock_style(self._panel.view.times), graph.definition.full_title
@@ -255,7 +267,7 @@ class GraphActions:
 
     def copy_picture(self, graph: GraphRow) -> None:
         """Copy the graph with its time axis, and a caption with the cluster and the time range."""
-        QGuiApplication.clipboard().setImage(self._picture(graph))
+        copy_to_clipboard(self._picture(graph))
 
     def _picture(self, graph: GraphRow) -> QImage:
         from helios_desktop.qt.graphs.picture import graph_picture  # noqa: PLC0415 - pyqtgraph is slow to import

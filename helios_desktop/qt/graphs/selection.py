@@ -49,7 +49,8 @@ class GraphSelection:
         except msgspec.MsgspecError:  # people can edit the file
             self._choice = GraphChoice()
         self.graphs = {definition.key: GraphRow(definition) for definition in definitions}
-        self._standard = frozenset(self.graphs)
+        self.standard = frozenset(self.graphs)
+        """The keys of the graphs that do not depend on what the source sends."""
         self.latency = LATENCY
         """The key of the latency that decides how long a write takes: of the leader's RPCs, or of the disks."""
         self._missing = frozenset({ROUND_TRIP, OTHER_RPCS})
@@ -101,7 +102,7 @@ class GraphSelection:
                 self.latency, self._missing = ranges[0].key, frozenset({LATENCY, MEDIAN_LATENCY, ROUND_TRIP})
         if not any(key.rpc or (key.kind == "rpc" and not is_heartbeat(key.name)) for key in keys):
             self._missing |= {OTHER_RPCS}
-        for key in self.graphs.keys() - self._standard - found.keys():
+        for key in self.graphs.keys() - self.standard - found.keys():
             del self.graphs[key]
         for key, definition in found.items():
             self.graphs.setdefault(key, GraphRow(definition)).definition = definition

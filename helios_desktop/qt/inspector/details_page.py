@@ -11,11 +11,10 @@ import msgspec
 from PySide6.QtCore import QRectF, Qt, QUrl, Signal
 from PySide6.QtGui import (
     QAction,
-    QCursor,
     QDesktopServices,
     QFont,
-    QGuiApplication,
     QImage,
+    QMouseEvent,
     QPainter,
     QPaintEvent,
     QPen,
@@ -24,7 +23,7 @@ from PySide6.QtGui import (
     QTextCursor,
     QTextDocument,
 )
-from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QToolTip, QVBoxLayout, QWidget
+from PySide6.QtWidgets import QFrame, QHBoxLayout, QTextBrowser, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.rules.rule import Step
 from helios_desktop.core.model.formatting import TimeStyle, age_text, clock_style, plain_numbers, row_time_text
@@ -35,6 +34,7 @@ from helios_desktop.qt.style.measures import MARGIN, measures_for
 from helios_desktop.qt.style.style_sheet import BODY, SMALL
 from helios_desktop.qt.style.theme import Theme, page_style, ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.flat_button import FlatButton
 
 MAX_CHARACTERS: Final = 20_000
@@ -126,6 +126,7 @@ class DetailsPage(QWidget):
         """Add a button below the text."""
         button = FlatButton(text)
         button.set_font_size(BODY, QFont.Weight.Medium)
+        button.clicked.connect(self.text.clear_selection)
         button.clicked.connect(lambda _is_checked: run())
         self._buttons.insertWidget(self._buttons.count() - 1, button)
         self._colour_buttons()
@@ -154,7 +155,7 @@ class DetailsPage(QWidget):
 
     def copy_text(self) -> None:
         """Copy the page as plain text."""
-        QGuiApplication.clipboard().setText(plain_numbers(f"{self.title}\n{self.text.plain_text}"))
+        copy_to_clipboard(plain_numbers(f"{self.title}\n{self.text.plain_text}"))
 
     def resizeEvent(self, event: QResizeEvent) -> None:
         """Draw pictures for the new width."""
@@ -168,15 +169,16 @@ class DetailsPage(QWidget):
 
     def _follow(self, url: QUrl) -> None:
         link = url.toString()
+        if not self.text.is_link_focused:
+            self.text.clear_selection()
         if link.startswith(_RAW):
             key = link.removeprefix(_RAW)
             self.opened = "" if key == self.opened else key
             self.redraw()
         elif link.startswith(_COPY):
-            QGuiApplication.clipboard().setText(self._messages[link.removeprefix(_COPY)])
+            copy_to_clipboard(self._messages[link.removeprefix(_COPY)])
         elif link.startswith(_COMMAND):
-            QGuiApplication.clipboard().setText(bytes.fromhex(link.removeprefix(_COMMAND)).decode())
-            QToolTip.showText(QCursor.pos(), "Copied", self)
+            copy_to_clipboard(bytes.fromhex(link.removeprefix(_COMMAND)).decode())
         elif url.scheme() == "https":
             QDesktopServices.openUrl(url)
         else:
@@ -184,7 +186,10 @@ class DetailsPage(QWidget):
 
 
 class DetailsText(QTextBrowser):
-    """Shows HTML in the colours of the theme. Selected text stays as it is until the selection ends."""
+    """Shows HTML in the colours of the theme. Selected text stays as it is until the selection ends.
+
+    Qt also selects a link that is clicked or reached with Tab. That is only its focus, and does not hold the text.
+    """
 
     def __init__(self, view: ViewContext) -> None:
         super().__init__()
@@ -203,6 +208,42 @@ class DetailsText(QTextBrowser):
         """The page as text, without pictures."""
         return self.toPlainText().replace("\N{OBJECT REPLACEMENT CHARACTER}", "").strip()
 
+    @property
+    def is_link_focused(self) -> bool:
+        """Whether the selection lies within one link."""
+        cursor = self.textCursor()
+        links = {self._link_before(at) for at in (cursor.selectionStart() + 1, cursor.selectionEnd())}
+        return cursor.hasSelection() and len(links) == 1 and "" not in links
+
+    def _link_before(self, position: int) -> str:
+        cursor = QTextCursor(self.document())
+        cursor.setPosition(min(position, self.document().characterCount() - 1))
+        return cursor.charFormat().anchorHref()
+
+    def clear_selection(self) -> None:
+        """Let the text change again."""
+        cursor = self.textCursor()
+        cursor.clearSelection()
+        self._select(cursor)
+
+    def _select(self, cursor: QTextCursor) -> None:
+        """Set the cursor without scrolling to it."""
+        scroll = self.verticalScrollBar().value()
+        self.setTextCursor(cursor)
+        self.verticalScrollBar().setValue(scroll)
+
+    def _focus_link(self, link: str) -> None:
+        """Select a link again after the text was replaced, so that Enter and Tab continue from there."""
+        block = self.document().begin()
+        while block.isValid():
+            if parts := [part for part in block.textFormats() if part.format.anchorHref() == link]:
+                cursor = QTextCursor(block)
+                cursor.setPosition(block.position() + parts[0].start)
+                cursor.setPosition(block.position() + parts[-1].start + parts[-1].length, cursor.MoveMode.KeepAnchor)
+                self._select(cursor)
+                return
+            block = block.next()
+
     def show_body(self, body: str, subject: str) -> None:
         """Show this HTML. The text scrolls to its beginning only if it has another subject."""
         theme, window = self._view.theme, self.window()
@@ -211,7 +252,8 @@ class DetailsText(QTextBrowser):
         body = body.replace(f'<img src="{_ICON}', f'<img src="{_ICON}{theme.surface.name()[1:]}/')
         body = f"<style>{style}</style>{body}"
         is_same_page = subject == self._shown[1]
-        if (body, subject) == self._shown or (is_same_page and self.textCursor().hasSelection()):
+        link = self._link_before(self.textCursor().selectionEnd()) if self.is_link_focused else ""
+        if (body, subject) == self._shown or (is_same_page and self.textCursor().hasSelection() and not link):
             return
         scroll = self.verticalScrollBar().value() if is_same_page else 0
         self._shown = body, subject
@@ -220,6 +262,8 @@ class DetailsText(QTextBrowser):
         self._close_gaps()
         self._set_margins()
         self.verticalScrollBar().setValue(scroll)
+        if link and is_same_page:
+            self._focus_link(link)
 
     def _set_margins(self) -> None:
         """Set the margins. The scroll bar lies within the right one, so that the text does not move when it appears."""
@@ -269,6 +313,12 @@ class DetailsText(QTextBrowser):
             draw_symbol(painter, name, box.center(), theme.text_secondary)
         painter.end()
         return image
+
+    def mouseReleaseEvent(self, event: QMouseEvent) -> None:
+        """Follow a link without leaving it selected."""
+        super().mouseReleaseEvent(event)
+        if self.is_link_focused:
+            self.clear_selection()
 
     def paintEvent(self, event: QPaintEvent) -> None:
         """Show the focus only if the keyboard is used."""

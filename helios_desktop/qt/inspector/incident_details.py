@@ -6,7 +6,7 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-from PySide6.QtGui import QGuiApplication, QImage
+from PySide6.QtGui import QImage
 
 from helios_desktop.core.cluster.health.connectivity import peer_links
 from helios_desktop.core.cluster.incidents.advice import cluster_steps
@@ -34,6 +34,7 @@ from helios_desktop.qt.inspector.details_page import (
 )
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 MAX_REASONS: Final = 16
 """The most severe reasons come first, so a large cluster loses only the least important ones."""
@@ -95,7 +96,7 @@ class IncidentDetails(DetailsPage):
         """Copy the story with full names, or the health with its reports."""
         view = self._view
         text = f"{view.health.text}\n{self.text.plain_text}" if view.story is None else view.story.text
-        QGuiApplication.clipboard().setText(plain_numbers(text))
+        copy_to_clipboard(plain_numbers(text))
 
     def _present(self) -> str:
         view = self._view

@@ -7,8 +7,6 @@ from functools import partial
 from itertools import islice
 from typing import Final
 
-from PySide6.QtGui import QGuiApplication
-
 from helios_desktop.core.cluster.health.replication import LinkHealth, find_links
 from helios_desktop.core.cluster.history.series import MAX_METRICS
 from helios_desktop.core.cluster.incidents.advice import node_steps
@@ -52,6 +50,7 @@ from helios_desktop.qt.inspector.details_page import (
     table,
 )
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.painting import measure_text
 from helios_desktop.qt.wording.connection_text import phase_text
 from helios_desktop.qt.wording.tile_text import TURNED_OFF, uptime_value
@@ -214,7 +213,7 @@ class NodeDetails(DetailsPage):
     def _copy_addresses(self) -> None:
         gateway, node = self._address(), self._view.state.nodes.get(self.subject)
         found = ("" if gateway is None else str(gateway), "" if node is None else node.address)
-        QGuiApplication.clipboard().setText(plain_numbers("\n".join(filter(None, found))))
+        copy_to_clipboard(plain_numbers("\n".join(filter(None, found))))
 
     def _start_test(self) -> None:
         source, address = self._view.source, self._address()

@@ -5,7 +5,6 @@ from datetime import UTC
 from functools import partial
 
 from msgspec.structs import replace
-from PySide6.QtGui import QGuiApplication
 from PySide6.QtWidgets import QMenu, QWidget
 
 from helios_desktop.core.export.event_json import event_record
@@ -19,6 +18,7 @@ from helios_desktop.qt.commands.actions import Action, MenuSection, needs_data
 from helios_desktop.qt.commands.commands import shown_keys
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 
 
 class EventCopier:
@@ -66,7 +66,7 @@ class EventCopier:
     def _copy(self, lines: Iterable[str]) -> None:
         text = "\n".join(lines)
         if text:
-            QGuiApplication.clipboard().setText(text)
+            copy_to_clipboard(text)
 
 
 def filter_choices(event_filter: EventFilter, event: Event) -> list[tuple[str, EventFilter]]:

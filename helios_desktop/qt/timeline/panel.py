@@ -22,6 +22,7 @@ from helios_desktop.qt.timeline.header import Tab, TimelineHeader
 from helios_desktop.qt.timeline.incident_list import IncidentList
 from helios_desktop.qt.timeline.incident_model import IncidentModel
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import say_at_pointer
 
 
 class TimelinePanel(QWidget):
@@ -45,7 +46,7 @@ class TimelinePanel(QWidget):
         self._range_ns: tuple[int, int] | None = None
         self._wanted: int | None = None  # the event to select as soon as it has a row
         self._visible_ns = visible_ns
-        self._copier = EventCopier(view, self.incident_list, self.header.show_message)
+        self._copier = EventCopier(view, self.incident_list, say_at_pointer)
         self._list_layout = QVBoxLayout()
         self._build()
         self._connect()

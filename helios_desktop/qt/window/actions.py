@@ -44,6 +44,7 @@ def action_context(view: ViewContext) -> ActionContext:
         is_replay=view.is_replay,
         has_live=live_of(shown) is not None,
         in_front="" if shown == StartPage() else "the incident" if is_incident else _IN_FRONT[type(shown)],
+        is_start_page=isinstance(shown, StartPage),
         is_demo=view.demo is not None,
         compares_data=monitor is not None and monitor.can_compare_data,
     )

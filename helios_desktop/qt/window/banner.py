@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Final
 
 from PySide6.QtCore import Qt, QTimer, QUrl, Signal
-from PySide6.QtGui import QDesktopServices, QFont, QGuiApplication
+from PySide6.QtGui import QDesktopServices, QFont
 from PySide6.QtWidgets import QFrame, QHBoxLayout, QLabel, QLineEdit, QSizePolicy
 
 from helios_desktop.core.cluster.state import observers_by_node
@@ -23,6 +23,7 @@ from helios_desktop.qt.connect.targets import guess_gateways
 from helios_desktop.qt.style.icons import ICON_PX, LEVEL_SYMBOLS, line_icon
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.flat_button import PADDING, FlatButton
 from helios_desktop.qt.wording.connection_text import (
     ConnectionProblem,
@@ -269,7 +270,7 @@ class Banner(QFrame):
             entered.connect(lambda: self.gateways_added.emit(self.addresses.text()))
         self.addresses.setAccessibleName("Addresses of the other gateways")
         self.addresses.setMinimumWidth(_ADDRESSES_PX)
-        self.copy.clicked.connect(lambda: QGuiApplication.clipboard().setText(plain_numbers(self._details)))
+        self.copy.clicked.connect(lambda: copy_to_clipboard(plain_numbers(self._details)))
         self.open_file.clicked.connect(self._open_written)
         self._confirmation_timer.timeout.connect(self._hide_confirmation)
         self.dismiss.clicked.connect(self._dismiss)

@@ -1,11 +1,11 @@
 """Faults for the demo cluster: they stay on until they are clicked again, and show for how long."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final, NamedTuple
 
 from PySide6.QtCore import QRectF, QSize, Qt
-from PySide6.QtGui import QFont, QGuiApplication, QPainter, QPaintEvent
+from PySide6.QtGui import QFont, QPainter, QPaintEvent
 from PySide6.QtWidgets import QAbstractButton, QFrame, QGridLayout, QSizePolicy, QVBoxLayout, QWidget
 
 from helios_desktop.core.cluster.ingest.connection_stats import is_reported_down
@@ -13,9 +13,11 @@ from helios_desktop.core.cluster.state import ClusterState, observers_by_node
 from helios_desktop.core.config.cluster_config import DemoAccess
 from helios_desktop.core.model.formatting import age_text, latency_text
 from helios_desktop.core.system.tasks import Tasks
+from helios_desktop.qt.commands.palette_entries import PaletteEntry
 from helios_desktop.qt.style.measures import MARGIN
 from helios_desktop.qt.style.theme import ui_font
 from helios_desktop.qt.view import ViewContext
+from helios_desktop.qt.widgets.clipboard import copy_to_clipboard
 from helios_desktop.qt.widgets.flat_button import FlatButton
 from helios_desktop.qt.widgets.labels import make_label, make_note, show_text, tint
 from helios_desktop.qt.widgets.painting import draw_background, draw_focus
@@ -118,6 +120,24 @@ class DemoPanel(QWidget):
         self.leader.show_parts(*((STOP_LEADER, "stop") if stopped is None else (f"Start {stopped}", "play")))
         self.leader.setEnabled(stopped is not None or self._present.health.leader is not None)
 
+    def palette_entries(self) -> Iterator[PaletteEntry]:
+        """Yield an entry per fault and node, and those for the whole cluster; none unless the demo is shown."""
+        if self._view.demo is None:
+            return
+        entry = partial(PaletteEntry, group="Faults", synonyms="demo chaos inject", symbol="stop")
+        self.refresh_leader()
+        if self.leader.isEnabled():
+            yield entry("fault.leader", self.leader.text(), run=self._stop_or_start)
+        for node in self._present.nodes:
+            for fault in FAULTS:
+                run, is_on = partial(self._toggle, fault, node), (fault.id, node) in self._since_ns
+                yield entry(f"fault.{fault.id}.{node}", f"{fault.name}: {node}", run=run, is_on=is_on)
+            for key in ("transfer", "snapshot", "remove"):
+                run = partial(self._send, [{"fault": key, "node": node}])
+                yield entry(f"fault.{key}.{node}", f"{self.buttons[key].text()}: {node}", run=run)
+        for key in ("heal", "add"):
+            yield entry(f"fault.{key}", self.buttons[key].text(), run=self.buttons[key].click)
+
     @property
     def _present(self) -> ClusterState:
         """The state that faults act on, also while the view is paused."""
@@ -154,21 +174,22 @@ class DemoPanel(QWidget):
             stop = {"fault": "stop", "node": leader}
             self._send([stop], lambda: self._since_ns.update({("stop", leader): self._view.now_ns}))
 
-    def _toggle(self, fault: NodeFault) -> None:
-        """Begin a fault, or end it."""
-        key = fault.id, self._node
+    def _toggle(self, fault: NodeFault, node: str = "") -> None:
+        """Begin a fault, or end it; by default that of the selected node."""
+        node = node or self._node
+        key = fault.id, node
         if key not in self._since_ns:
-            self._send([fault.command(self._node)], lambda: self._since_ns.update({key: self._view.now_ns}))
+            self._send([fault.command(node)], lambda: self._since_ns.update({key: self._view.now_ns}))
             return
         commands: list[Command]
         if fault.end is not None:
-            commands = [{**fault.end, fault.key: self._node}]
+            commands = [{**fault.end, fault.key: node}]
         else:
             # Only the whole network can be healed, so the other faults begin again.
             known = {fault.id: fault for fault in FAULTS}
             others = [other for other in self._since_ns if other != key and other[0] in known]
             commands = [{"fault": "heal"}]
-            commands += [known[name].command(node) for name, node in others if known[name].begin["fault"] != "stop"]
+            commands += [known[name].command(at) for name, at in others if known[name].begin["fault"] != "stop"]
         self._send(commands, lambda: self._since_ns.pop(key, None))
 
     def _heal_all(self) -> None:
@@ -209,7 +230,7 @@ class DemoPanel(QWidget):
 
     def _copy(self, what: str) -> None:
         if self._view.demo is not None:
-            QGuiApplication.clipboard().setText(getattr(self._view.demo, what))
+            copy_to_clipboard(getattr(self._view.demo, what))
 
     # Layout
 
@@ -276,6 +297,8 @@ class FaultButton(QAbstractButton):
         self._view = view
         self._is_choice = is_choice
         self._duration, self.is_on = "", False
+        self.setCheckable(is_choice)
+        self.setAutoExclusive(is_choice)
         self.setSizePolicy(QSizePolicy.Policy.Ignored, QSizePolicy.Policy.Fixed)
         # A click leaves the focus where it was, so that the next Space does not repeat a fault.
         self.setFocusPolicy(Qt.FocusPolicy.TabFocus)
@@ -286,6 +309,7 @@ class FaultButton(QAbstractButton):
         if (text, duration, is_on) != (self.text(), self._duration, self.is_on):
             self._duration, self.is_on = duration, is_on
             self.setText(text)
+            self.setChecked(is_on)
             self.setAccessibleName(f"{text}, {duration}" if duration else text)
             self.update()
 

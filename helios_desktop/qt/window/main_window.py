@@ -425,6 +425,8 @@ class MainWindow(QMainWindow):
                 self.view.times,
             ),
             lambda: note_entries(self.panels.history.notes, self.history_controller.go_to_note, self.appearance.times),
+            self.panels.graph_actions.palette_entries,
+            self.panels.demo.palette_entries,
         )
 
     def bring_to_front(self) -> None:

@@ -23,10 +23,10 @@ from helios_desktop.qt.commands.actions import (
     MenuSection,
     needs_connection,
     needs_history,
-    needs_replay,
     plain_title,
 )
 from helios_desktop.qt.commands.commands import MENUS, Commands, Menus, shown_keys
+from tests.qt import user
 
 LIVE = ActionContext(is_watching=True, is_connected=True, has_live=True)
 REPLAY = ActionContext(is_watching=True, has_history=True, is_replay=True)
@@ -48,7 +48,7 @@ class CommandsScene:
         self.actions = (
             Action("one.hold", "&Hold", self.does("hold"), MenuSection.PAUSE, "Space", dynamic_title=self.title),
             Action("one.live", "&Live", self.does("live"), MenuSection.PAUSE, "L"),
-            Action("one.next", "&Next", self.does("next"), MenuSection.EVENTS, "Right", needs=needs_replay),
+            Action("one.next", "&Next", self.does("next"), MenuSection.EVENTS, "Right", needs=needs_history),
             Action(
                 "one.again", "&Reconnect", self.does("again"), MenuSection.CONNECTION, "Ctrl+R", needs=needs_connection
             ),
@@ -144,9 +144,9 @@ def test_menus_are_made_from_the_actions_and_say_what_is_on(scene: CommandsScene
     shown = [action.text().partition("\t")[0] for action in view.actions() if not action.isSeparator()]
     assert shown[:2] == ["&Hold", "&Live"]
     scene.is_on = True
-    view.aboutToShow.emit()
+    user.choose(scene.window, "View")
     assert scene.commands["one.dark"].isChecked()
-    scene.commands["one.dark"].trigger()
+    user.choose(view, "Theme", "Dark")
     assert not scene.is_on
     assert not scene.commands["one.dark"].isChecked()
 

@@ -3,7 +3,6 @@
 from collections.abc import AsyncIterator
 
 import pytest
-from PySide6.QtCore import QUrl
 from PySide6.QtTest import QSignalSpy
 from PySide6.QtWidgets import QApplication
 from pytestqt.qtbot import QtBot
@@ -16,6 +15,7 @@ from helios_desktop.qt.inspector.event_details import EventDetails
 from helios_desktop.qt.style.theme import DARK, LIGHT
 from helios_desktop.qt.view import ViewContext
 from helios_gateway.simulation.engine.faults import Start, Stop
+from tests.qt import user
 from tests.qt.recordings import Until, events_of
 from tests.qt.scene import Story, show, strict_tasks, view_of
 from tests.qt.simulated import SimulatedStory
@@ -82,7 +82,7 @@ async def test_related_event_is_one_click_away(page: EventDetails, recorded: Sto
     await until(lambda: "Loading…" not in text_of(page))
     assert "+1.9 s\nnode2 became leader, term 5 (end)" in text_of(page)
     spy = QSignalSpy(page.event_activated)
-    page.text.anchorClicked.emit(QUrl(f"event:{elected}"))
+    user.click_link(page.text, f"event:{elected}")
     assert spy.at(0) == [elected]
 
 
@@ -100,7 +100,7 @@ async def test_raw_message_is_shown_and_another_one_opens_instead(
     page.show_event(numbers_of(recorded, "leader_change")[-1])
     await until(lambda: "Loading…" not in text_of(page))
     assert '"term": 5' in text_of(page)
-    page.text.anchorClicked.emit(QUrl("raw:json"))
+    user.click_link(page.text, "raw:json")
     assert '"type": "leader_change"' in text_of(page)
     assert "Inferred from" in text_of(page)
 
@@ -134,7 +134,7 @@ async def test_without_a_recording_nothing_is_loaded(qapp: QApplication) -> None
     assert "Loading…" not in text_of(page)
     view.set_appearance(LIGHT, TimeStyle.LOCAL)
     page.refresh()
-    show(view, None)
+    page.show_event(None)
     assert page.shown is None
     page.close()
     page.deleteLater()

@@ -18,6 +18,7 @@ from helios_desktop.qt.style.theme import DARK, MONO_FAMILY
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_gateway.simulation.engine.faults import Partition, Stop
 from tests.core.sources.etcd.polled import without_metrics
+from tests.qt import user
 from tests.qt.real_cluster import RealCluster
 from tests.qt.rings import Ring
 from tests.qt.scene import FakeHost, Story, show
@@ -86,7 +87,7 @@ async def test_command_of_a_step_is_monospaced_and_can_be_selected_by_itself(exp
     assert cursor.block().text() == command
     assert cursor.charFormat().font().family() == MONO_FAMILY
     assert text.textInteractionFlags() & Qt.TextInteractionFlag.TextSelectableByMouse
-    text.anchorClicked.emit(QUrl(cursor.block().next().begin().fragment().charFormat().anchorHref()))
+    user.click_link(text, "command:")
     assert QGuiApplication.clipboard().text() == command
 
 
@@ -97,7 +98,7 @@ async def test_link_of_a_step_opens_in_the_browser(
     monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
     text = explain(live).text
     text.show_body(steps([Step("Back up the data.", link=procedures.BACK_UP)]), "steps")
-    text.anchorClicked.emit(QUrl(text.document().find("instructions").charFormat().anchorHref()))
+    user.click_link(text, "https:")
     assert opened == [QUrl(procedures.BACK_UP)]
 
 
@@ -113,11 +114,11 @@ async def test_evidence_opens_the_raw_message_and_copies_it(explain: Explain, li
     assert evidence is not None
     message = evidence.text
     assert "{" not in page.text.plain_text
-    page.text.anchorClicked.emit(QUrl("raw:0"))
+    user.click_link(page.text, "raw:0")
     assert pretty(message) in page.text.plain_text.replace("\N{NO-BREAK SPACE}", " ")
-    page.text.anchorClicked.emit(QUrl("copy:0"))
+    user.click_link(page.text, "copy:0")
     assert QGuiApplication.clipboard().text() == message
-    page.text.anchorClicked.emit(QUrl("raw:0"))
+    user.click_link(page.text, "raw:0")
     assert "{" not in page.text.plain_text
 
 
@@ -168,6 +169,30 @@ async def test_selected_text_stays_while_values_change(explain: Explain, live: S
     page.redraw()
     assert page.text.plain_text == before
     assert page.text.textCursor().hasSelection()
+
+
+async def test_page_keeps_updating_after_a_click_on_a_link(explain: Explain, live: Story) -> None:
+    page = explain(live)
+    user.click_link(page.text, "raw:0")
+    user.click_link(page.text, "copy:0")
+    live.now_s += 2
+    live.go_live()
+    page.refresh()
+    assert "22:13:22" in page.text.plain_text
+
+
+async def test_link_with_the_keyboard_focus_does_not_hold_the_page(explain: Explain, live: Story) -> None:
+    page = explain(live)
+    page.text.setFocus()
+    user.press(page.text, "Tab")
+    live.now_s += 2
+    live.go_live()
+    page.refresh()
+    assert "22:13:22" in page.text.plain_text
+    user.press(page.text, "Return")
+    assert "{" in page.text.plain_text
+    user.press(page.text, "Return")
+    assert "{" not in page.text.plain_text
 
 
 async def test_why_says_what_is_not_seen_without_metrics(explain: Explain) -> None:

@@ -16,6 +16,7 @@ from helios_desktop.core.sources.net.address import Address
 from helios_desktop.qt.inspector import node_details
 from helios_desktop.qt.inspector.node_details import NodeDetails
 from tests.core.sources.etcd.captures import START_NS, observations
+from tests.qt import user
 from tests.qt.real_cluster import RealCluster
 from tests.qt.recordings import Until
 from tests.qt.scene import Story, strict_tasks, view_of
@@ -122,11 +123,12 @@ def test_conflicting_reports_about_the_node_are_listed(qtbot: QtBot, cluster: Re
 
 def test_addresses_can_be_copied_and_the_last_status_opens_as_json(qtbot: QtBot, cluster: RealCluster) -> None:
     page = page_of(qtbot, cluster.story, "node-1")
-    page.copy.click()
+    user.click(page.copy)
     assert QGuiApplication.clipboard().text() == "http://10.20.0.11:8443\n10.20.0.11:7000"
-    page.json.click()
+    page.text.selectAll()  # a selection holds the page, but not against a click
+    user.click(page.json)
     assert '"status_update"' in page.text.plain_text
-    page.json.click()
+    user.click(page.json)
     assert '"status_update"' not in page.text.plain_text
 
 
@@ -139,7 +141,7 @@ async def test_connection_test_lists_its_steps(
 
     monkeypatch.setattr(node_details, "check", check)
     page = page_of(qtbot, live, "node1")
-    page.test.click()
+    user.click(page.test)
     await until(lambda: "Refused. Start it." in page.text.plain_text)
     assert "✓ Address" in page.text.plain_text
 

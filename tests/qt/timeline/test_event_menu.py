@@ -8,6 +8,7 @@ import pytest
 from PySide6.QtCore import Qt
 from PySide6.QtGui import QGuiApplication
 from PySide6.QtTest import QSignalSpy, QTest
+from PySide6.QtWidgets import QToolTip
 from pytestqt.qtbot import QtBot
 
 from helios_desktop.core.config.cluster_config import ClusterConfig
@@ -103,7 +104,7 @@ def test_copy_without_a_selection_shows_a_message(panel: TimelinePanel) -> None:
     for action in actions:
         panel.header.show_message("")
         action.run()
-        assert panel.header.message.text() == "Nothing to copy: select a row first."
+        assert QToolTip.text() == "Nothing to copy: select a row first."
 
 
 # The crosshair

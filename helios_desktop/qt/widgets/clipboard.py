@@ -1,0 +1,18 @@
+"""Copying changes nothing in the window, so it is confirmed at the pointer."""
+
+from PySide6.QtGui import QCursor, QGuiApplication, QImage
+from PySide6.QtWidgets import QToolTip
+
+
+def copy_to_clipboard(content: str | QImage) -> None:
+    """Copy a text or a picture, and say so."""
+    if isinstance(content, str):
+        QGuiApplication.clipboard().setText(content)
+    else:
+        QGuiApplication.clipboard().setImage(content)
+    say_at_pointer("Copied")
+
+
+def say_at_pointer(sentence: str) -> None:
+    """Show the result of copying for some seconds."""
+    QToolTip.showText(QCursor.pos(), sentence)

@@ -1,0 +1,52 @@
+"""Ctrl+K finds what only some clusters have: faults, metrics and kinds of RPC."""
+
+from collections.abc import AsyncIterator
+
+import pytest
+from PySide6.QtWidgets import QApplication
+
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from tests.qt import user
+from tests.qt.graphs.driver import latency_report
+from tests.qt.scene import FakeDemo, Story, show
+from tests.tools.gallery.stage import Stage, staged, until
+from tests.tools.gallery.states import STATES
+
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("This plugin does not support", extend=True)]
+
+
+@pytest.fixture
+async def stage(qapp: QApplication) -> AsyncIterator[Stage]:
+    """Give a window with the demo."""
+    async with staged(qapp, STATES["demo"], DARK) as made:
+        yield made
+
+
+def run(window: MainWindow, query: str) -> None:
+    user.press(window, "Ctrl+K")
+    user.fill(window.command_controller.palette.field, query)
+    user.press(window, "Return")
+
+
+async def test_fault_of_any_node_begins_and_ends(stage: Stage) -> None:
+    demo = stage.window.view.demo
+    assert isinstance(demo, FakeDemo)
+    run(stage.window, "partition node2")
+    await until(lambda: len(demo.faults) == 1)
+    run(stage.window, "partition node2")
+    await until(lambda: len(demo.faults) == 2)
+    assert demo.faults == [{"fault": "partition", "nodes": ["node2"]}, {"fault": "heal"}]
+
+
+async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: Story) -> None:
+    window = stage.window
+    show(window.view, live)
+    live.frame("node1", "custom_metrics", {"active_sessions": {"type": "gauge", "value": 3}})
+    for p99_ms in (30.0, 40.0):
+        live.now_s += 1
+        latency_report(live, p99_ms, "request_vote")
+    window.panels.charts.redraw()
+    for query, title in (("sessions", "active_sessions"), ("requestvote p50", "request_vote p50")):
+        run(window, query)
+        assert title in [graph.definition.title for graph in window.panels.charts.graphs]
