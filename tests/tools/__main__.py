@@ -60,7 +60,6 @@ TOOLS: Final = {
         _module("pytest", "--tier=all", "-m", "fuzz or hypothesis", "--timeout=1800"),
         environment=(("HELIOS_FUZZ", "1"),),
     ),
-    "monkey": Tool("Use the window at random while gateways fail. 10 min.", _module("tests.tools.monkey"), True),
     "gallery": Tool("Draw each panel in each state; find cut or faint text.", _module("tests.tools.gallery"), True),
     "screenshots": Tool("Draw the pictures of the docs.", _module("tests.tools.pictures", "docs/pictures")),
     "animation": Tool(

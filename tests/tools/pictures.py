@@ -31,7 +31,7 @@ from tests.core.cluster.scene import START_S as CAPTURED_S
 from tests.core.sources.etcd.captures import START_NS as ETCD_START_NS
 from tests.core.sources.etcd.captures import observations
 from tests.qt.real_cluster import GATEWAYS, replay
-from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story, show
+from tests.qt.scene import NS, START_S, FakeDemo, FakeHost, Story
 from tests.qt.simulated import SimulatedStory
 from tests.tools.small_png import save_small
 from tests.tools.terminal_picture import terminal_picture
@@ -227,10 +227,10 @@ async def draw(app: QApplication, picture: DocsPicture, path: Path) -> None:
         host, story = FakeHost(Path(home)), await picture.start(Path(home))
         opened = host.open(story)
         if opened.config.environment == "DEMO":
-            opened.demo = host.demo = FakeDemo()
+            opened.demo = FakeDemo()
         window = MainWindow(host, app, settings, picture.theme)
         window.resize(*picture.size)
-        show(window.view, story.monitor)
+        window.view.navigator.show(opened)
         window.show()
         await settle(window)
         save_small((await picture.take(window)).toImage(), path)

@@ -41,12 +41,13 @@ async def test_fault_of_any_node_begins_and_ends(stage: Stage) -> None:
 
 async def test_metric_and_kind_of_rpc_show_their_graphs(stage: Stage, live: Story) -> None:
     window = stage.window
-    show(window.view, live)
-    live.frame("node1", "custom_metrics", {"active_sessions": {"type": "gauge", "value": 3}})
+    charts = window.panels.charts
+    run(window, "sessions")
+    assert "active_sessions" in [graph.definition.title for graph in charts.graphs]
     for p99_ms in (30.0, 40.0):
         live.now_s += 1
         latency_report(live, p99_ms, "request_vote")
-    window.panels.charts.redraw()
-    for query, title in (("sessions", "active_sessions"), ("requestvote p50", "request_vote p50")):
-        run(window, query)
-        assert title in [graph.definition.title for graph in window.panels.charts.graphs]
+    show(window.view, live.monitor)
+    charts.redraw()
+    run(window, "requestvote p50")
+    assert "request_vote p50" in [graph.definition.title for graph in charts.graphs]

@@ -19,7 +19,7 @@ from helios_desktop.qt.window.appearance import Appearance
 from helios_desktop.qt.window.main_window import MainWindow
 from helios_desktop.qt.window.side_panel import SidePanel
 from tests.qt.recordings import open_recorder, written
-from tests.qt.scene import NS, FakeDemo, FakeHost, show
+from tests.qt.scene import NS, FakeDemo, FakeHost
 from tests.tools.gallery.clusters import GalleryCluster
 from tests.tools.gallery.states import State
 
@@ -126,7 +126,7 @@ async def staged(
         if cluster is not None:
             opened = host.open(cluster.story)
             if opened.config.environment == "DEMO":
-                opened.demo = host.demo = FakeDemo()
+                opened.demo = FakeDemo()
         settings = QSettings(str(folder / "window.ini"), QSettings.Format.IniFormat)
         window = MainWindow(host, app, settings, theme)
         window.resize(*size_px)
@@ -153,7 +153,7 @@ async def _enter(stage: Stage, cluster: GalleryCluster, state: State) -> None:
     if lost := numbers.get("leader_lost"):
         story.monitor.put_note(new_note("Who pulled the plug?", story.now_ns, log[lost].at_ns, event=lost))
     await written(story, until)
-    show(window.view, story.monitor)
+    window.view.navigator.show(stage.host.opened[0])
     if state.selects:
         window.panels.charts.event_activated.emit(numbers[state.selects])
     match state.then:

@@ -1,0 +1,253 @@
+"""Whatever looks clickable does something: each link, row, button and menu entry is clicked in each main state.
+
+The clock of the cluster stands still, so only a click can change what the window draws.
+"""
+
+import asyncio
+import re
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
+from functools import partial
+from pathlib import Path
+from tempfile import mkdtemp
+from typing import Final
+
+import pytest
+from PySide6.QtCore import QEvent, QModelIndex, QPoint, QSettings, Qt, QUrl
+from PySide6.QtGui import QAction, QDesktopServices, QImage
+from PySide6.QtWidgets import (
+    QAbstractButton,
+    QAbstractItemView,
+    QApplication,
+    QLineEdit,
+    QMenu,
+    QTextBrowser,
+    QToolTip,
+    QWidget,
+)
+
+from helios_desktop.core.model.incident import Incident
+from helios_desktop.core.recordings.replay import open_replay
+from helios_desktop.qt.inspector.incident_details import IncidentDetails
+from helios_desktop.qt.style.theme import DARK
+from helios_desktop.qt.window.main_window import MainWindow
+from helios_gateway.simulation.engine.faults import Start, Stop
+from tests.qt import user
+from tests.qt.recordings import NODES, Until, open_recorder, written
+from tests.qt.scene import FakeDemo, FakeHost, Story
+from tests.tools.gallery.clusters import GalleryCluster
+from tests.tools.gallery.stage import PROFILES
+
+pytestmark = [pytest.mark.slow, pytest.mark.qt_log_ignore("This plugin does not support", extend=True)]
+
+STATES: Final = ("start", "live", "fault", "faults", "why", "node", "event", "paused", "incident", "file", "clusters")
+_POLL_S: Final = 0.02
+RESETS: Final = ("menu View > Go live", "menu View > Reset the layout")
+"""These are clicked only while paused, with a moved splitter: elsewhere there is nothing to reset."""
+Control = tuple[str, Callable[[], None]]
+"""A name, and how to click it."""
+
+
+class Visit:
+    """A window. What it asks of the fake program counts as visible, because a real one shows it."""
+
+    def __init__(self, app: QApplication, folder: Path, story: Story) -> None:
+        self._tasks_before = asyncio.all_tasks()
+        self._story, self._topics = story, story.monitor.topics
+        self._host, self._demo, self._stopped = FakeHost(folder), FakeDemo(), list[object]()
+        self._host.saved_clusters.save(PROFILES[0])
+        self.window = MainWindow(self._host, app, QSettings(f"{folder}/window.ini", QSettings.Format.IniFormat), DARK)
+        self.window.view.navigator.stop_requested.connect(self._stopped.append)
+        self.window.resize(1280, 800)
+
+    async def enter(self, state: str) -> None:
+        """Bring the window to one of `STATES`. Filters and settings stay as the clicks have left them."""
+        window, monitor = self.window, self._story.monitor
+        navigator, panels = window.view.navigator, window.panels
+        if window.command_controller.palette.isVisible():
+            user.press(window, "Esc")
+        if state == "start":
+            navigator.show_start_page()
+        else:
+            cluster = self._host.opened[0] if self._host.opened else self._host.open(self._story)
+            cluster.demo = self._demo
+            navigator.show(cluster)
+            navigator.go_live()
+            window.view.open_node(None)
+        if state in ("live", "fault", "paused", "file"):
+            panels.side.hide()
+        window.showNormal()
+        window.activateWindow()  # a later activation would hide a tool tip
+        events = list(enumerate(monitor.log.events(0), monitor.log.first))
+        match state:
+            case "faults":
+                panels.side.open("demo")
+            case "why":
+                panels.show_why()
+            case "node":
+                window.view.open_node("node1")
+            case "event":
+                panels.choose(next(number for number, event in events if event.type == "leader_change"))
+                panels.side.open("inspector")
+            case "paused":
+                navigator.pause()
+                panels.splitter.setSizes([1, 1_000])
+            case "incident":
+                navigator.open_incident(next(e.body for _, e in events if isinstance(e.body, Incident)))
+            case "file":
+                assert monitor.history is not None
+                navigator.open_file(await open_replay(monitor.history, monitor.config, monitor.now_ns()))
+            case "clusters":
+                navigator.toggle_all_clusters()
+        (window.focusWidget() or window).clearFocus()
+        await self.settle()
+
+    async def settle(self) -> None:
+        """Wait until the window has read all that it wants, or waits for the user."""
+        async with asyncio.timeout(60):
+            for _round in range(2):
+                self.window.pacer.refresh()
+                await asyncio.sleep(0)
+                while (tasks := asyncio.all_tasks() - self._tasks_before) and not self.others():
+                    await asyncio.wait(tasks, timeout=_POLL_S)
+                QApplication.sendPostedEvents()
+
+    def others(self) -> list[QWidget]:
+        """Return the open dialogs, menus and tool tips."""
+        return [other for other in QApplication.topLevelWidgets() if other.isVisible() and other is not self.window]
+
+    def look(self) -> tuple[QImage, object]:
+        """Return what the user sees, without hover and focus, which a dead control gets too. Fields keep it."""
+        window, host, monitor = self.window, self._host, self._story.monitor
+        if (focused := window.focusWidget()) is not None and not isinstance(focused, QLineEdit):
+            focused.clearFocus()
+        QApplication.sendEvent(window.windowHandle(), QEvent(QEvent.Type.Leave))
+        for text in window.findChildren(QTextBrowser):
+            cursor = text.textCursor()
+            if cursor.hasSelection():
+                cursor.clearSelection()
+                text.setTextCursor(cursor)
+        asked = len(host.configs + host.recordings + host.asked + self._demo.faults + self._stopped)
+        requests = asked, host.demos, monitor.reconnects, monitor.disconnects
+        window.commands.update_checks()
+        checked = [window.commands[action.id].isChecked() for action in window.commands]
+        return window.grab().toImage(), (requests, checked, window.isVisible(), window.windowState())
+
+    async def close_others(self) -> None:
+        """Close dialogs, menus and tool tips."""
+        QToolTip.hideText()
+        for other in self.others():
+            other.close()
+
+    async def close(self) -> None:
+        """Close the window, and undo what it did to the cluster."""
+        self.window.close()
+        await self.window.shut_down()
+        self.window.deleteLater()
+        QApplication.sendPostedEvents(None, QEvent.Type.DeferredDelete)
+        self._story.monitor.subscribe(self._topics)
+
+
+def controls(window: MainWindow) -> dict[str, Callable[[], None]]:
+    """Return all that is enabled and drawn. Those whose names differ only in numbers count as one."""
+    window.commands.update_checks()
+    found = [*_entries(window, window.menuBar().actions(), ())]
+    for widget in window.findChildren(QWidget):
+        if not (widget.isVisible() and widget.isEnabled()) or widget.visibleRegion().isEmpty():
+            continue
+        if isinstance(widget, QAbstractButton) and not _is_chosen(widget):
+            found.append((f"button {widget.text() or widget.accessibleName()}", partial(user.click, widget)))
+        elif isinstance(widget, QAbstractItemView):
+            found += _rows(widget)
+        elif isinstance(widget, QTextBrowser):
+            found += [(f"link {link}", partial(user.click_link, widget, link)) for link in user.links(widget)]
+    return {re.sub(r"\d+", "#", name): click for name, click in reversed(found)}
+
+
+def _is_chosen(button: QAbstractButton) -> bool:
+    """Whether it is the current one of some tabs or choices."""
+    return button.isChecked() and (button.autoExclusive() or button.group() is not None)
+
+
+def _entries(window: MainWindow, entries: list[QAction], path: tuple[str, ...]) -> Iterator[Control]:
+    for entry in entries:
+        titles = (*path, entry.text().replace("&", "").partition("\t")[0])
+        if isinstance(menu := entry.menu(), QMenu):
+            yield from _entries(window, menu.actions(), titles)
+        elif entry.isEnabled() and entry.isVisible() and not (entry.isSeparator() or entry.isChecked()):
+            yield f"menu {' > '.join(titles)}", partial(user.choose, window, *titles)
+
+
+def _rows(view: QAbstractItemView) -> Iterator[Control]:
+    seen = QModelIndex()
+    for y in range(0, view.viewport().height(), 8):
+        index = view.indexAt(QPoint(view.viewport().width() // 2, y))
+        if index != seen and index.flags() & Qt.ItemFlag.ItemIsEnabled and index != view.currentIndex():
+            text = index.data(Qt.ItemDataRole.AccessibleTextRole) or index.data()
+            yield f"row {text}", partial(user.click_row, view, index)
+        seen = index
+
+
+@pytest.fixture
+async def dead_controls(
+    qapp: QApplication, tmp_path: Path, until: Until, monkeypatch: pytest.MonkeyPatch
+) -> AsyncIterator[Callable[..., Awaitable[list[str]]]]:
+    """Give a function that clicks through states, and returns the controls that did nothing."""
+    opened: list[QUrl] = []
+    monkeypatch.setattr(QDesktopServices, "openUrl", opened.append)
+    cluster = GalleryCluster(*NODES, recorder=await open_recorder(tmp_path / "journal"), environment="DEMO")
+    await cluster.run(20)
+    first = cluster.leader
+    for fault in (Stop(first), Start(first)):
+        await cluster.fault(fault)
+        await cluster.run(40)
+
+    async def visit(state: str) -> Visit:
+        await written(cluster.story, until)
+        made = Visit(qapp, Path(mkdtemp(dir=tmp_path)), cluster.story)
+        await made.enter(state)
+        return made
+
+    async def click_all(*states: str, only: str = "") -> list[str]:
+        dead, clicked = [], set[str]()
+        for state in states:
+            if state == "fault":
+                await cluster.fault(Stop(first))
+                await cluster.run(20)
+            shown = await visit(state)
+            try:
+                for name in controls(shown.window):
+                    if name in clicked or not name.startswith(only) or (name in RESETS and state != "paused"):
+                        continue
+                    await shown.enter(state)
+                    if (click := controls(shown.window).get(name)) is None:  # an earlier click has hidden it
+                        await shown.close()
+                        shown = await visit(state)
+                        click = controls(shown.window)[name]
+                    before = shown.look()
+                    clicked.add(name)
+                    opened.clear()
+                    click()
+                    if not shown.others():  # a tool tip would not wait for a busy machine
+                        await shown.settle()
+                        if not (opened or shown.others() or shown.look() != before):
+                            dead.append(f"{state}: {name}")
+                    await shown.close_others()
+            finally:
+                await shown.close()
+        assert clicked
+        return dead
+
+    yield click_all
+    await cluster.story.monitor.close_recording()
+
+
+async def test_every_control_does_something_visible(dead_controls: Callable[..., Awaitable[list[str]]]) -> None:
+    assert await dead_controls(*STATES) == []
+
+
+async def test_planted_dead_link_is_found(
+    dead_controls: Callable[..., Awaitable[list[str]]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    make_body = IncidentDetails.make_body
+    monkeypatch.setattr(IncidentDetails, "make_body", lambda page: f'<a href="incident:9">Dead</a>{make_body(page)}')
+    assert await dead_controls("why", only="link") == ["why: link incident:#"]
