@@ -4,9 +4,6 @@ Events are sent to the top-level window, at the place where a control is drawn. 
 for a user, and a control that is hidden, covered or disabled does not get them.
 """
 
-import asyncio
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
 
 from PySide6.QtCore import QModelIndex, QPoint, Qt
@@ -33,22 +30,6 @@ NO_MODIFIER = Qt.KeyboardModifier.NoModifier
 _INDICATOR_X = 8
 
 
-@contextmanager
-def _outside_the_task() -> Iterator[None]:
-    """Let other tasks run while Qt delivers input: it runs the event loop, and asyncio would lose their steps."""
-    try:
-        task = asyncio.current_task()
-    except RuntimeError:  # a test without a loop
-        task = None
-    if task is not None:
-        asyncio.tasks._leave_task(task.get_loop(), task)
-    try:
-        yield
-    finally:
-        if task is not None:
-            asyncio.tasks._enter_task(task.get_loop(), task)
-
-
 def _place(widget: QWidget, at: QPoint | None) -> QPoint:
     """Return a point of a widget, by default its middle, in its window. Fail if the widget is not drawn there."""
     QApplication.sendPostedEvents()  # a pending layout may move it
@@ -64,7 +45,6 @@ def _place(widget: QWidget, at: QPoint | None) -> QPoint:
     return place
 
 
-@_outside_the_task()
 def click(
     widget: QWidget,
     at: QPoint | None = None,
@@ -76,14 +56,12 @@ def click(
     QTest.mouseClick(widget.window().windowHandle(), button, modifier, place)
 
 
-@_outside_the_task()
 def point(widget: QWidget, at: QPoint | None = None) -> None:
     """Move the pointer to a point of a widget."""
     place = _place(widget, at)
     QTest.mouseMove(widget.window().windowHandle(), place)
 
 
-@_outside_the_task()
 def double_click(widget: QWidget, at: QPoint | None = None) -> None:
     place = _place(widget, at)
     QTest.mouseDClick(widget.window().windowHandle(), LEFT, NO_MODIFIER, place)
@@ -139,7 +117,6 @@ def choose_action(action: QAction) -> None:
     click(holder, holder.actionGeometry(action).center())
 
 
-@_outside_the_task()
 def press(widget: QWidget, keys: str) -> None:
     """Press keys such as `Ctrl+W` or `Esc` in the window of a widget. Shortcuts apply, and then the focus."""
     window = widget.window()
@@ -171,7 +148,6 @@ def scroll_and_click(widget: QWidget) -> None:
     click(widget)
 
 
-@_outside_the_task()
 def pick_file(dialog: QFileDialog, path: Path) -> None:
     """Type a path into a file dialog, and confirm it."""
     field = dialog.findChild(QLineEdit, "fileNameEdit")

@@ -85,12 +85,12 @@ async def test_lag_agrees_with_the_nodes_although_calm_graphs_are_drawn_rarely(w
     assert text(window, "Lag").startswith("Lag, 3,")
 
 
-async def test_lag_is_unknown_without_a_leader(window: MainWindow, live: Story) -> None:
+async def test_lag_is_old_without_a_leader(window: MainWindow, live: Story) -> None:
     live.now_s += 1
     for node in NODES:
         live.status(node, leader="", term=5)
     window.pacer.refresh()
-    assert text(window, "Lag").startswith("Lag, no data")
+    assert text(window, "Lag").endswith(" ago, add graph")
 
 
 async def test_click_adds_a_graph_and_removes_it_also_if_there_is_no_room(window: MainWindow) -> None:
