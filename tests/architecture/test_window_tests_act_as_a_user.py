@@ -10,6 +10,8 @@ TESTS: Final = Path(__file__).parents[1] / "qt"
 SHORTCUTS: Final = frozenset({"click", "animateClick", "trigger"})
 EXCEPTIONS: Final[dict[str, str]] = {
     "activated.emit": "the tray icon is drawn by the desktop, so no mouse event reaches it",
+    "message_clicked.emit": "so is a notification",
+    "saved_clusters_changed.emit": "the watcher of a file causes it, not the user",
 }
 """The ends of the calls that are allowed, with the reason."""
 

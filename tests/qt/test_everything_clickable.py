@@ -51,6 +51,8 @@ class Visit:
     """A window. What it asks of the fake program counts as visible, because a real one shows it."""
 
     def __init__(self, app: QApplication, folder: Path, story: Story) -> None:
+        for left_over in QApplication.topLevelWidgets():  # it would count as the effect of every click
+            left_over.hide()
         self._tasks_before = asyncio.all_tasks()
         self._story, self._topics = story, story.monitor.topics
         self._host, self._demo, self._stopped = FakeHost(folder), FakeDemo(), list[object]()
@@ -98,7 +100,7 @@ class Visit:
                 navigator.open_file(await open_replay(monitor.history, monitor.config, monitor.now_ns()))
             case "clusters":
                 navigator.toggle_all_clusters()
-        (window.focusWidget() or window).clearFocus()
+        (QApplication.focusWidget() or window).clearFocus()
         await self.settle()
 
     async def settle(self) -> None:
@@ -118,7 +120,7 @@ class Visit:
     def look(self) -> tuple[QImage, object]:
         """Return what the user sees, without hover and focus, which a dead control gets too. Fields keep it."""
         window, host, monitor = self.window, self._host, self._story.monitor
-        if (focused := window.focusWidget()) is not None and not isinstance(focused, QLineEdit):
+        if (focused := QApplication.focusWidget()) is not None and not isinstance(focused, QLineEdit):
             focused.clearFocus()
         QApplication.sendEvent(window.windowHandle(), QEvent(QEvent.Type.Leave))
         for text in window.findChildren(QTextBrowser):

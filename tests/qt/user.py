@@ -28,6 +28,8 @@ LEFT = Qt.MouseButton.LeftButton
 RIGHT = Qt.MouseButton.RightButton
 NO_MODIFIER = Qt.KeyboardModifier.NoModifier
 _INDICATOR_X = 8
+_MENU_MOTIONS = 8
+"""A menu ignores a click until the pointer has moved."""
 
 
 def _place(widget: QWidget, at: QPoint | None) -> QPoint:
@@ -136,6 +138,8 @@ def fill(field: QWidget, text: str) -> None:
 def choose_in(menu: QMenu, *titles: str) -> None:
     """Open a menu that the test has built, and click through it."""
     menu.popup(QPoint())
+    for y in range(_MENU_MOTIONS):
+        point(menu, QPoint(_INDICATOR_X, y))
     choose(menu, *titles)
 
 

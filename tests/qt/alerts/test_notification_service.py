@@ -49,7 +49,7 @@ def test_body_is_escaped_only_if_the_service_supports_markup() -> None:
 async def test_notification_replaces_the_previous_one_and_a_click_reports_its_key(
     bus: str, until: Until, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.delenv("XDG_ACTIVATION_TOKEN", raising=False)
+    monkeypatch.setenv("XDG_ACTIVATION_TOKEN", "")  # so that it is restored
     opened: list[Any] = []
     service = NotificationService("helios-desktop", ICON, opened.append)
     async with notification_daemon(bus, "actions", "body-markup") as daemon:
